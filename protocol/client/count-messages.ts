@@ -12,7 +12,8 @@ export interface Count extends InKeyspace {
   readonly shardEnd: ShardId;
   /**
    * An exact count starts counters. Otherwise the replica uses those that it has, and estimates the other
-   * shards.
+   * shards. The counters of an exact count that is `stale` end after some writes, and the response has
+   * `details`.
    */
   readonly isExact: boolean;
   /**
@@ -44,6 +45,15 @@ export interface Counted {
   readonly bytes: number;
   /** For a request with `placeSeed`, unless there are too few keys for the samples. */
   readonly place?: KeyPlace | undefined;
+  /** Missing if a counter does not know them, or if the replica runs 0.9.0. */
+  readonly details?: CountDetails | undefined;
+}
+
+export interface CountDetails {
+  /** The average time that is left to the keys with a deadline. */
+  readonly averageTtlMs: number;
+  /** The hashes in which a field has a deadline. */
+  readonly withExpiringFields: number;
 }
 
 /** A position among the keys of a shard. `start` need not be a key. */

@@ -11,7 +11,7 @@ import { isNodeId, shardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../limits.ts";
 import type { ClientResponse, ErrorResponse, KeyValue, LeaderHint } from "../messages.ts";
-import { COUNT_STATES } from "./count-messages.ts";
+import { COUNT_STATES, type CountDetails } from "./count-messages.ts";
 import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
 import { keyspacesSchema } from "./keyspaces.ts";
 import { expectItems } from "./request-fields.ts";
@@ -143,15 +143,20 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
       writer.text(response.address);
       return;
     case "counted":
-      writer.arrayHeader(response.place === undefined ? 5 : 7);
+      writer.arrayHeader(response.place !== undefined ? 7 : response.details !== undefined ? 6 : 5);
       writer.uint(response.next);
       writer.uint(COUNT_STATES.indexOf(response.state));
       writer.uint(response.keys);
       writer.uint(response.expiring);
       writer.uint(response.bytes);
-      if (response.place === undefined) return;
-      writer.uint(response.place.shard);
-      writer.bytes(response.place.start);
+      if (response.place !== undefined) {
+        writer.uint(response.place.shard);
+        writer.bytes(response.place.start);
+      } else if (response.details !== undefined) {
+        writer.arrayHeader(2);
+        writer.uint(response.details.averageTtlMs);
+        writer.uint(response.details.withExpiringFields);
+      }
       return;
     case "topology":
       writer.append(encodeObject(response.topology));
@@ -226,7 +231,7 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
     }
     case RESPONSE_TYPES.counted: {
       const items = reader.arrayHeader();
-      if (items !== 5 && items !== 7) reader.refuse(`a count of ${items} items`);
+      if (items < 5 || items > 7) reader.refuse(`a count of ${items} items`);
       const next = shardId(reader.uint());
       const number = reader.uint();
       const state = COUNT_STATES[number] ?? reader.refuse(`the state ${number} of a count`);
@@ -238,6 +243,7 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
         expiring: reader.uint(),
         bytes: reader.uint(),
         place: items === 7 ? { shard: shardId(reader.uint()), start: reader.bytes() } : undefined,
+        details: items === 6 ? readCountDetails(reader) : undefined,
       };
     }
     case RESPONSE_TYPES.changes:
@@ -319,4 +325,9 @@ function decodeAddress(reader: CborReader): LeaderHint {
 /** Rounds an age up to whole milliseconds, so that data never seems newer than it is. */
 function wholeMs(ageMs: number): number {
   return ageMs === 0 ? 0 : Math.min(Math.max(0, Math.ceil(ageMs)), Number.MAX_SAFE_INTEGER);
+}
+
+function readCountDetails(reader: CborReader): CountDetails {
+  if (reader.arrayHeader() !== 2) reader.refuse("the details of a count that are not a pair");
+  return { averageTtlMs: reader.uint(), withExpiringFields: reader.uint() };
 }

@@ -6,6 +6,7 @@ import { LeaderHints } from "../cluster/leader-hints.ts";
 import { randomId } from "../cluster/membership/identity.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import { PauseRequests } from "../cluster/pause-requests.ts";
+import { nodeStatus } from "../cluster/status/node-status.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
@@ -22,9 +23,9 @@ import type { Components, Parts } from "./components.ts";
 import { createLeaderlessMode } from "./leaderless.ts";
 import { maintainDisk } from "./maintain-disk.ts";
 import type { Services } from "./services.ts";
-import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
+import { collectClusterStatus, statusSourcesOf } from "./status-sources.ts";
 
-type RouterParts = "router" | "status" | "backups" | "coordinator";
+type RouterParts = "router" | "status" | "statusSources" | "backups" | "coordinator";
 
 /**
  * A moment holds writes for at most this share of the request timeout. After half of it, they may be
@@ -121,15 +122,15 @@ export function buildRouter(
     },
     fail: services.options.onFatal,
   });
-  const status: Components["status"] = (listed) =>
-    readNodeStatus(services, { ...dependencies, coordinator }, listed, () => [
-      ...services.server.queues,
-      forwarder.queue,
-      ...router.queues,
-      ...host.queues,
-      ...services.peers.queues,
-      snapshots.queue,
-    ]);
+  const statusSources = statusSourcesOf(services, { ...dependencies, coordinator }, () => [
+    ...services.server.queues,
+    forwarder.queue,
+    ...router.queues,
+    ...host.queues,
+    ...services.peers.queues,
+    snapshots.queue,
+  ]);
+  const status: Components["status"] = (listed) => nodeStatus(statusSources, listed);
   const memberStatus = (): NodeStatus => ({ ...status(), ...recentLoad(services, keyspaces, steps.samples) });
   const topology = topologyOf(host, membership, leaders, view);
   const backups: BackupService = new BackupService({
@@ -229,7 +230,7 @@ export function buildRouter(
       collectClusterStatus(services, dependencies, memberStatus(), filtered, requestId);
     },
   });
-  return { backups, coordinator, router, status };
+  return { backups, coordinator, router, status, statusSources };
 }
 
 /** Returns an error message if any member has not proven its identity to this node, or else `undefined`. */

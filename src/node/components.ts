@@ -22,6 +22,7 @@ import type { Replicas } from "../cluster/replicas/replicas.ts";
 import type { Restores } from "../cluster/restores.ts";
 import type { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
 import type { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
+import type { StatusSources } from "../cluster/status/node-status.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
@@ -70,6 +71,7 @@ export interface Components {
   readonly keyspaceMeter: KeyspaceMeter;
   /** `shards`: the status of the replicas, if the caller has read it already. */
   readonly status: (shards?: NodeStatus["shards"]) => NodeStatus;
+  readonly statusSources: StatusSources;
 }
 
 /** The components, and the parts that only the assembly of a node passes from one feature to another. */

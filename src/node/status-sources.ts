@@ -6,7 +6,7 @@ import type { Membership } from "../cluster/membership/membership.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
 import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
 import { importStatus } from "../cluster/status/import-status.ts";
-import { nodeStatus } from "../cluster/status/node-status.ts";
+import type { StatusSources } from "../cluster/status/node-status.ts";
 import { splittingStatus } from "../cluster/status/splitting-status.ts";
 import { currentSettings, replacedBy } from "../cluster/system/cluster-metadata.ts";
 import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
@@ -14,8 +14,8 @@ import { addressOf } from "../settings/config.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
 
-/** Reads the current status of this node from its counters. */
-export function readNodeStatus(
+/** Where the current status of this node comes from. */
+export function statusSourcesOf(
   services: Services,
   {
     coordinator,
@@ -24,6 +24,7 @@ export function readNodeStatus(
     diskLoad,
     eventLoop,
     keyspaceMeter,
+    keyspaces,
     engine,
     host,
     leaderless,
@@ -42,6 +43,7 @@ export function readNodeStatus(
     | "diskLoad"
     | "eventLoop"
     | "keyspaceMeter"
+    | "keyspaces"
     | "replicas"
     | "restores"
     | "scrubber"
@@ -53,23 +55,12 @@ export function readNodeStatus(
     | "membership"
     | "readiness"
   >,
-  shards: NodeStatus["shards"] | undefined,
   queues: () => NodeStatus["queues"],
-): NodeStatus {
+): StatusSources {
   const { id } = services.config;
   const { clock } = services.env;
   const { view } = services.gossip;
-  const { findings, failure } = damage.stored;
-  const rebuilding = rebuild.status;
-  const lostFolders = Object.values(LOST_FOLDERS).filter((name) =>
-    services.env.fs.exists(`${services.config.dataDirectory}/${name}`),
-  );
-  const details = {
-    ...(failure && { failure }),
-    ...(rebuilding && { rebuild: rebuilding }),
-    ...(lostFolders.length > 0 && { lostFolders }),
-  };
-  return nodeStatus({
+  return {
     self: { id, address: addressOf(services.config) },
     version: services.program.version,
     featureLevel: () => membership.metadata.featureLevel.level,
@@ -78,29 +69,59 @@ export function readNodeStatus(
     peers: () =>
       services.peers.status().map((peer) => ({ ...peer, state: view.stateOf(peer.id) ?? "alive" })),
     connections: () => services.server.connections,
-    shards,
     queues,
     host,
     stats: services.stats,
     engine,
-    leaderlessEngine: leaderless.engine?.stats(),
+    get leaderlessEngine() {
+      return leaderless.engine?.stats();
+    },
     logStore,
     clock: services.clock,
     certificate: () => services.env.transport.certificate,
-    requiresTls: services.enforcement.refusesPlain,
+    get requiresTls() {
+      return services.enforcement.refusesPlain;
+    },
     access: () => services.accessStatus,
-    readiness: readiness.check(),
-    leaderPriority: leaderPriorityOf(membership.metadata, id),
-    isRestoring: restores.isRestoring,
-    import: importStatus(replicas.ledData, clock.wallMs()),
-    disk: services.env.usage?.diskSpace(services.config.dataDirectory),
-    diskLoad: diskLoad.status(clock.nowMs()),
-    eventLoop: eventLoop.status(),
-    failingSteps: services.server.commandRunner.failingSteps.repeated,
-    search: searches.indexes.status,
-    damage: findings.length + Object.keys(details).length > 0 ? { findings, ...details } : undefined,
-    scrub: scrubber.status,
-    keyspaces: keyspaceMeter.status(),
+    get readiness() {
+      return readiness.check();
+    },
+    get leaderPriority() {
+      return leaderPriorityOf(membership.metadata, id);
+    },
+    get isRestoring() {
+      return restores.isRestoring;
+    },
+    get import() {
+      return importStatus(replicas.ledData, clock.wallMs());
+    },
+    get disk() {
+      return services.env.usage?.diskSpace(services.config.dataDirectory);
+    },
+    get diskLoad() {
+      return diskLoad.status(clock.nowMs());
+    },
+    get eventLoop() {
+      return eventLoop.status();
+    },
+    get failingSteps() {
+      return services.server.commandRunner.failingSteps.repeated;
+    },
+    get search() {
+      return searches.indexes.status;
+    },
+    get damage() {
+      return damageStatus(services, { damage, rebuild });
+    },
+    get scrub() {
+      return scrubber.status;
+    },
+    get keyspaces() {
+      return keyspaceMeter.status();
+    },
+    get hasSizeLimits() {
+      return keyspaces.limits.size > 0;
+    },
     settings: services.sharedSettings,
     memoryUse: () => {
       const { maxBytes, uses, waiting } = services.memory;
@@ -111,9 +132,28 @@ export function readNodeStatus(
         account: { maxBytes, uses, waiting },
       };
     },
-    coordinator: coordinator.status(),
+    get coordinator() {
+      return coordinator.status();
+    },
     leaderless: () => leaderless.status,
-  });
+  };
+}
+
+function damageStatus(
+  { config, env }: Services,
+  { damage, rebuild }: Pick<Components, "damage" | "rebuild">,
+): NodeStatus["damage"] {
+  const { findings, failure } = damage.stored;
+  const rebuilding = rebuild.status;
+  const lostFolders = Object.values(LOST_FOLDERS).filter((name) =>
+    env.fs.exists(`${config.dataDirectory}/${name}`),
+  );
+  const details = {
+    ...(failure && { failure }),
+    ...(rebuilding && { rebuild: rebuilding }),
+    ...(lostFolders.length > 0 && { lostFolders }),
+  };
+  return findings.length + Object.keys(details).length > 0 ? { findings, ...details } : undefined;
 }
 
 /** Asks the other nodes for their status, and sends the status of the cluster to `sink`. */

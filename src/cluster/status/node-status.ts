@@ -22,6 +22,7 @@ import type { RequestStats } from "../../replica/request-stats.ts";
 import type { Engine, EngineStats } from "../../storage/engine.ts";
 import type { ClusterClock } from "../cluster-clock.ts";
 
+/** Each field is read when it is used, so a caller that needs few figures pays only for those. */
 export interface StatusSources {
   readonly self: { readonly id: NodeStatus["id"]; readonly address: string };
   readonly version: string;
@@ -52,17 +53,18 @@ export interface StatusSources {
   readonly damage?: NodeStatus["damage"];
   readonly scrub: NodeStatus["scrub"];
   readonly keyspaces: NodeStatus["keyspaces"];
+  /** Whether any keyspace has a size limit. Reading `keyspaces` starts a measurement. */
+  readonly hasSizeLimits?: boolean;
   readonly settings: NodeStatus["settings"];
-  /** One row per replica, if the caller has read it already. */
-  readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: () => NodeStatus["memory"];
   readonly coordinator?: CoordinatorStatus | undefined;
   readonly leaderless: () => LeaderlessStatus | undefined;
 }
 
 /** What this node knows of itself, measured now. */
-export function nodeStatus(sources: StatusSources): NodeStatus {
-  const { disk, host, stats, logStore, leaderlessEngine } = sources;
+export function nodeStatus(sources: StatusSources, replicas = replicaRows(sources)): NodeStatus {
+  const { damage, disk, failingSteps, host, stats, logStore, leaderlessEngine, search } = sources;
+  const imported = sources.import;
   const engine = sources.engine.stats();
   const cacheReads = engine.blockCacheHits + engine.blockCacheMisses;
   const certificate = sources.certificate();
@@ -86,10 +88,10 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(sources.isRestoring && { isRestoring: true }),
     ...(isHolding && { holdsExpiredKeys: true }),
     ...(failedReturns > 0 && { failedReturns }),
-    ...(sources.import && { import: sources.import }),
+    ...(imported && { import: imported }),
     readiness: sources.readiness,
     peers: sources.peers(),
-    shards: onePerShard(sources.shards ?? host.replicas.map((replica) => replica.status())),
+    shards: onePerShard(replicas),
     requests: {
       reads: stats.reads,
       writes: stats.writes,
@@ -102,9 +104,9 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       writeMs: stats.writeMs,
     },
     eventLoop: sources.eventLoop,
-    ...(sources.search && { search: sources.search }),
-    ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
-    ...(sources.damage && { damage: sources.damage }),
+    ...(search && { search }),
+    ...(failingSteps?.[0] && { failingSteps }),
+    ...(damage && { damage }),
     scrub: sources.scrub,
     storage: {
       memtableBytes: engine.memtableBytes,
@@ -134,6 +136,11 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     clock: sources.clock.status,
     queues: sources.queues(),
   };
+}
+
+/** One row for each replica, including that of the system group. */
+export function replicaRows({ host }: StatusSources): NodeStatus["shards"] {
+  return host.replicas.map((replica) => replica.status());
 }
 
 function transactionStatus({ host, coordinator }: StatusSources): TransactionStatus | undefined {

@@ -23,10 +23,17 @@ export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTi
   const overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
   const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
   const sum = emptyEstimate();
+  const { counters } = data;
+  const isBrief = isExact && request.consistency === "stale";
+  let [leftMs, withExpiringFields] = [0, 0];
   let next = request.shard;
   let state: CountState = "done";
   for (const shard of countedShards(data, request)) {
-    const counter = isExact ? data.counters.use(shard, keyspace) : data.counters.find(shard, keyspace);
+    const counter = isBrief
+      ? counters.useBriefly(shard, keyspace)
+      : isExact
+        ? counters.use(shard, keyspace)
+        : counters.find(shard, keyspace);
     if (counter !== undefined && (isExact || counter.isComplete)) {
       if (isExact) state = counter.advance(time.logMs, overdueMs, budget);
       if (state !== "done") break;
@@ -34,6 +41,8 @@ export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTi
       if (isExact && counter.expiredAt(overdueMs) > expired) return undefined;
       addEstimate(sum, counter);
       sum.keys -= expired;
+      leftMs += counter.deadlineSum - counter.expiring * time.clockMs;
+      withExpiringFields += counter.withExpiringFields;
     } else if (budget.entries > 0) {
       addEstimate(sum, data.estimate(shard, keyspace));
       budget.entries = data.disk?.shouldYield ? 0 : budget.entries - ENTRIES_PER_ESTIMATE;
@@ -44,7 +53,9 @@ export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTi
     next = shardId(shard + 1);
   }
   const [keys, expiring, bytes] = [whole(sum.keys), whole(sum.expiring), whole(sum.bytes)];
-  return { kind: "counted", next, state, keys, expiring, bytes };
+  const averageTtlMs = Math.min(whole(leftMs / Math.max(1, expiring)), Number.MAX_SAFE_INTEGER);
+  const details = isBrief && !Number.isNaN(leftMs) ? { averageTtlMs, withExpiringFields } : undefined;
+  return { kind: "counted", next, state, keys, expiring, bytes, details };
 }
 
 function countWithPlace(data: GroupData, request: Count, seed: number): Counted {

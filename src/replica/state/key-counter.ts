@@ -42,6 +42,10 @@ export class KeyCounter {
   bytes = 0;
   /** Those with a deadline of their own. */
   expiring = 0;
+  /** The sum of those deadlines. It is not stored, so it is NaN in a counter that was restored with some. */
+  deadlineSum = 0;
+  /** The hashes in which a field has a deadline. */
+  withExpiringFields = 0;
   /** Whether the scan has counted all keys. */
   isComplete = false;
   readonly #shard: ShardId;
@@ -49,7 +53,6 @@ export class KeyCounter {
   readonly #engineKeys: EngineKeys;
   readonly #buffer: ApplyBuffer;
   #lastKey: Uint8Array | undefined;
-  #withExpiringFields = 0;
   /** The keys for which `expiresUnlogged` holds, and the latest of their deadlines. */
   readonly #unlogged = { keys: 0, untilMs: 0 };
   /** No row of the expiry index has an earlier deadline. */
@@ -81,8 +84,11 @@ export class KeyCounter {
     }
     this.keys += sign;
     this.bytes += sign * (key.length + storedBytesOf(entry));
-    if (entry.expiresAt !== 0) this.expiring += sign;
-    if (fieldExpiryOf(entry) !== undefined) this.#withExpiringFields += sign;
+    if (entry.expiresAt !== 0) {
+      this.expiring += sign;
+      this.deadlineSum = this.expiring === 0 ? 0 : this.deadlineSum + sign * entry.expiresAt;
+    }
+    if (fieldExpiryOf(entry) !== undefined) this.withExpiringFields += sign;
     const deadline = firstDeadlineOf(entry);
     if (deadline === 0) return;
     this.#earliestMs = Math.min(this.#earliestMs, deadline);
@@ -109,13 +115,14 @@ export class KeyCounter {
   /** Only of a complete counter. */
   dump(): CounterDump {
     const { keys, untilMs } = this.#unlogged;
-    return [this.keys, this.bytes, this.expiring, this.#withExpiringFields, Math.max(0, keys), untilMs];
+    return [this.keys, this.bytes, this.expiring, this.withExpiringFields, Math.max(0, keys), untilMs];
   }
 
   /** Makes a new counter complete. Without a dump, the shard has no keys. */
   restore(dump: CounterDump = [0, 0, 0, 0, 0, 0]): this {
     const unlogged = this.#unlogged;
-    [this.keys, this.bytes, this.expiring, this.#withExpiringFields, unlogged.keys, unlogged.untilMs] = dump;
+    [this.keys, this.bytes, this.expiring, this.withExpiringFields, unlogged.keys, unlogged.untilMs] = dump;
+    this.deadlineSum = this.expiring === 0 ? 0 : Number.NaN;
     this.#earliestMs = 0;
     this.isComplete = true;
     return this;
@@ -158,7 +165,7 @@ export class KeyCounter {
       const { deadline, key } = parseExpiryRow(row.key, this.#keyspace);
       // The row of a hash may stand for one of its fields.
       this.#noteEnd(
-        this.#withExpiringFields === 0 ? deadline : endOf(engine.getEntry(this.#engineKey(key))!),
+        this.withExpiringFields === 0 ? deadline : endOf(engine.getEntry(this.#engineKey(key))!),
         1,
       );
       this.#passRow(row);

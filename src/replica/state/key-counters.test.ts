@@ -13,7 +13,7 @@ import { type Random, seededRandom } from "../../lib/prng.ts";
 import { countKeys } from "../read/count-keys.ts";
 import { prefixBytesOf } from "./engine-keys.ts";
 import type { GroupData } from "./group-data.ts";
-import { UNUSED_MS_MAX } from "./key-counters.ts";
+import { BRIEF_WRITES_MAX, UNUSED_MS_MAX } from "./key-counters.ts";
 
 const SEED = testSeed("key-counters.test.ts");
 const SHARD = shardId(1);
@@ -83,6 +83,25 @@ test("counters match a scan, while writes and expiry interleave with their steps
     compared++;
   }
   expect(compared).toBeGreaterThan(300);
+});
+
+test("a brief counter ends after many writes, unless DBSIZE has used it", () => {
+  const { machine, run, apply } = laggingLeader();
+  const { counters } = machine.data;
+  const outlastsWrites = (): boolean => {
+    counters.useBriefly(SHARD, undefined);
+    for (const writes of [BRIEF_WRITES_MAX + 1, 1]) {
+      run((transaction) => {
+        for (let i = 0; i < writes; i++) transaction.put(KEY, KEY, 0, "set");
+      });
+      apply();
+    }
+    return !counters.isEmpty;
+  };
+  expect(outlastsWrites()).toBe(false);
+  counters.useBriefly(SHARD, undefined);
+  count(machine.data, 0);
+  expect(outlastsWrites()).toBe(true);
 });
 
 test("a count waits for the log if a key has expired only by the clock", () => {

@@ -12,6 +12,12 @@ import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
  */
 export const UNUSED_MS_MAX = 10 * 60_000;
 
+/**
+ * The brief counters are dropped after this many writes without a use. By then they have cost about as much
+ * as counting a small database again.
+ */
+export const BRIEF_WRITES_MAX = 2000;
+
 /** The stored counter of each keyspace shard. */
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
@@ -31,6 +37,9 @@ export class KeyCounters {
    * `dropUnused` fills it in.
    */
   readonly #usedAtMs = new Map<number, number | undefined>();
+  /** The temporary counters that only `useBriefly` has asked for, and the writes since its last call. */
+  readonly #brief = new Set<number>();
+  #writes = 0;
 
   constructor(keys: EngineKeys, buffer: ApplyBuffer) {
     this.#keys = keys;
@@ -49,13 +58,25 @@ export class KeyCounters {
   use(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
     if (!this.#isKept(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
+    this.#brief.delete(keyspaceShard);
     return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
+  }
+
+  /** Like `use`, but a counter that it creates does not outlast many writes, and it prolongs no other. */
+  useBriefly(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
+    const known = this.#counters.get(keyspaceShard);
+    if (known === undefined) this.#brief.add(keyspaceShard);
+    if (this.#brief.has(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
+    this.#writes = 0;
+    return known ?? this.#create(keyspaceShard);
   }
 
   /** Returns the counter, creating it if necessary, and makes it permanent until `release` is called. */
   keep(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
     this.#usedAtMs.delete(keyspaceShard);
+    this.#brief.delete(keyspaceShard);
     return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
   }
 
@@ -72,6 +93,7 @@ export class KeyCounters {
 
   /** To be called before the engine gets a new value of a key, or its deletion. */
   beforeWrite(engineKey: Uint8Array, entry: StoredEntry | undefined): void {
+    this.#writes++;
     const { keyspace, key } = partsOf(engineKey);
     const counter = this.find(shardOfEngineKey(engineKey), keyspace);
     if (!counter?.covers(key)) return;
@@ -82,12 +104,14 @@ export class KeyCounters {
 
   /** To be called with -1 before a key that a counter `covers` is edited, and with 1 afterwards. */
   change(mutation: KeyMutation, entry: StoredEntry, sign: 1 | -1): void {
+    if (sign === 1) this.#writes++;
     this.find(mutation.shard, mutation.keyspace)!.change(mutation.key, entry, sign);
   }
 
   /** Drops the temporary counters that were unused for too long. Call it with the time of each entry. */
   dropUnused(logMs: number): void {
     if (this.#usedAtMs.size === 0) return;
+    if (this.#writes > BRIEF_WRITES_MAX) for (const keyspaceShard of this.#brief) this.#remove(keyspaceShard);
     for (const [keyspaceShard, usedAtMs] of this.#usedAtMs) {
       if (usedAtMs === undefined) this.#usedAtMs.set(keyspaceShard, logMs);
       else if (logMs - usedAtMs > UNUSED_MS_MAX) this.#remove(keyspaceShard);
@@ -108,6 +132,7 @@ export class KeyCounters {
     for (const [keyspaceShard, counter] of this.#counters) {
       if (!matches(keyspaceShard)) continue;
       heir.#counters.set(keyspaceShard, counter);
+      if (this.#brief.has(keyspaceShard)) heir.#brief.add(keyspaceShard);
       if (!this.#isKept(keyspaceShard)) heir.#usedAtMs.set(keyspaceShard, this.#usedAtMs.get(keyspaceShard));
       this.#remove(keyspaceShard);
     }
@@ -142,6 +167,7 @@ export class KeyCounters {
   #remove(keyspaceShard: number): void {
     this.#counters.delete(keyspaceShard);
     this.#usedAtMs.delete(keyspaceShard);
+    this.#brief.delete(keyspaceShard);
     this.version++;
   }
 }

@@ -695,15 +695,18 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     cursor: optional(bytes),
     body: bytes,
   }),
-  fc.record({
-    kind: fc.constant("counted" as const),
-    next: shard,
-    state: fc.constantFrom("done" as const, "paused" as const, "needsScan" as const),
-    keys: wholeNumber,
-    expiring: wholeNumber,
-    bytes: wholeNumber,
-    place: optional(fc.record({ shard, start: key })),
-  }),
+  fc
+    .record({
+      kind: fc.constant("counted" as const),
+      next: shard,
+      state: fc.constantFrom("done" as const, "paused" as const, "needsScan" as const),
+      keys: wholeNumber,
+      expiring: wholeNumber,
+      bytes: wholeNumber,
+      place: optional(fc.record({ shard, start: key })),
+      details: optional(fc.record({ averageTtlMs: wholeNumber, withExpiringFields: wholeNumber })),
+    })
+    .map((counted) => ({ ...counted, details: counted.place === undefined ? counted.details : undefined })),
   fc.record({ kind: fc.constant("snapshot" as const), snapshot: wholeNumber, node, address: text }),
   fc.record({
     kind: fc.constant("explanation" as const),

@@ -3,14 +3,16 @@
  * a cluster.
  */
 
-import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import { rangeOf, SYSTEM_SHARD } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
-import type { NodeStatus, Topology } from "../../../../protocol/messages.ts";
+import type { Topology } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { hasShard } from "../../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import { replicaRows, type StatusSources } from "../../../cluster/status/node-status.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
+import { LOADING, notSupported } from "../../../redis/errors.ts";
 import { refusedWith } from "../../../redis/refusal.ts";
 import { type CommandRow, type RunCommand, runOf } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -232,27 +234,13 @@ function withStatus(
     writer: RespWriter,
     context: CommandContext,
     topology: Topology,
-    status: NodeStatus,
+    status: StatusSources,
     args: Arguments,
   ) => void,
 ): RunCommand {
-  return (context, args, position) => {
-    const sink: ReplySink = {
-      reply: (_requestId, response) => {
-        if (response.kind !== "nodeStatus") {
-          context.error(position, errorText(response));
-          return;
-        }
-        const { status } = response;
-        withTopology((writer, _context, topology) => write(writer, context, topology, status, args))(
-          context,
-          args,
-          position,
-        );
-      },
-    };
-    context.server.handler.execute({ kind: "status", scope: "node" }, sink, 0, "forward");
-  };
+  return withTopology((writer, context, topology, args) =>
+    write(writer, context, topology, context.server.ownStatus()!, args),
+  );
 }
 
 function writeInfo(writer: RespWriter, context: CommandContext, topology: Topology): void {
@@ -290,17 +278,18 @@ function writeShards(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: NodeStatus,
+  status: StatusSources,
 ): void {
   const { cluster } = context.server;
   const view = viewFor(context, topology);
   const groups = rangesByHolders(view);
-  const known = { cluster, peers: status.peers };
+  const known = { cluster, peers: status.peers() };
+  const replicas = replicaRows(status).filter((row) => row.shard !== SYSTEM_SHARD);
   writer.arrayHeader(groups.length);
   for (const ranges of groups) {
     const { first, leader, followers } = ranges[0]!;
     const shard = shardOfSlot(first, view.shards.length);
-    const replica = status.shards.find((one) => one.shard === shard);
+    const replica = replicas.find((row) => hasShard(rangeOf(row), shard));
     const { copies } = view.shards[shard]!;
     writer.mapHeader(2);
     writer.text("slots");
@@ -337,7 +326,7 @@ function writeNodes(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: NodeStatus,
+  status: StatusSources,
 ): void {
   const view = viewOf(context, topology, status);
   writer.verbatim(topology.nodes.map(({ id }) => `${nodeLine(view, id)}\n`).join(""));
@@ -347,7 +336,7 @@ function writeReplicas(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: NodeStatus,
+  status: StatusSources,
   args: Arguments,
 ): void {
   const wanted = fromUtf8(args[2]!);
@@ -371,12 +360,12 @@ function viewFor(context: CommandContext, topology: Topology): Topology {
   return clientView(topology, redirect, cluster.self, sentinel.health, spreadMaster);
 }
 
-function viewOf(context: CommandContext, topology: Topology, status: NodeStatus): ClusterView {
+function viewOf(context: CommandContext, topology: Topology, status: StatusSources): ClusterView {
   const { server } = context;
   return {
     cluster: server.cluster,
     topology: viewFor(context, topology),
-    peers: status.peers,
+    peers: status.peers(),
     wallMs: server.clock.wallMs(),
     external: context.externalAddresses,
   };

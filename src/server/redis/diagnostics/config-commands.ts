@@ -8,7 +8,7 @@ import { refusedWith } from "../../../redis/refusal.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { changeSettings, settingNames, settingValues } from "./config-values.ts";
+import { changeSettings, SETTING_NAMES, settingValues } from "./config-values.ts";
 
 export const CONFIG_COMMAND: CommandRow = {
   name: "config",
@@ -76,10 +76,9 @@ export const CONFIG_COMMAND: CommandRow = {
 function get(context: CommandContext, args: Arguments, position: number): void {
   const patterns = Array.from(new Set(args.slice(2).map((pattern) => fromUtf8(pattern).toLowerCase())), utf8);
   const { work } = context.server;
-  const names = settingNames(context).filter((name) => {
-    const text = utf8(name);
-    return patterns.some((pattern) => globMatches(pattern, text, work));
-  });
+  const names: string[] = [];
+  for (const [name, bytes] of SETTING_NAMES)
+    if (patterns.some((pattern) => globMatches(pattern, bytes, work))) names.push(name);
   const found = settingValues(context, names);
   const writer = context.begin(position);
   writer.mapHeader(found.length);
@@ -101,8 +100,9 @@ function set(context: CommandContext, args: Arguments, position: number): void {
     quotedArgument(args, 2 + 2 * index).toLowerCase(),
   );
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
-  const names = new Set(settingNames(context));
-  const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);
+  const redacted = changes.map(
+    ([name]) => [SETTING_NAMES.has(name) ? name : "(unknown)", "(redacted)"] as const,
+  );
   access.audit.record({
     event: "configSet",
     user: context.identity.user,

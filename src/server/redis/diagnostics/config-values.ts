@@ -1,22 +1,26 @@
 /** Reads and changes settings by the names and in the forms of Redis. */
 
+import { utf8 } from "../../../lib/bytes.ts";
 import { SIZE_UNITS } from "../../../lib/size-units.ts";
 import type { CommandContext } from "../context.ts";
 import { FIXED_SETTINGS } from "./fixed-settings.ts";
 import { ALIASES, type Form, YES_NO } from "./ignored-settings.ts";
+import { CHANGEABLE_NAMES } from "./settings.ts";
 
 type NamedValues = readonly (readonly [name: string, value: string])[];
 
-/** Sorted, and with the older names. */
-export function settingNames({ server }: CommandContext): readonly string[] {
-  return [...server.settings.all().keys(), ...FIXED_SETTINGS.keys(), ...Object.keys(ALIASES)].sort();
-}
+/** The names of all settings, sorted, and with the older names. Each also has its bytes. */
+export const SETTING_NAMES: ReadonlyMap<string, Uint8Array> = new Map(
+  [...CHANGEABLE_NAMES, ...FIXED_SETTINGS.keys(), ...Object.keys(ALIASES)]
+    .sort()
+    .map((name) => [name, utf8(name)]),
+);
 
 /** Omits the settings that have no value. */
 export function settingValues(context: CommandContext, names: readonly string[]): NamedValues {
-  const changeable = context.server.settings.all();
+  const { settings } = context.server;
   return names.flatMap((name) => {
-    const value = changeable.get(newName(name))?.value ?? FIXED_SETTINGS.get(newName(name))!.valueIn(context);
+    const value = settings.get(newName(name))?.value ?? FIXED_SETTINGS.get(newName(name))!.valueIn(context);
     return value === undefined ? [] : [[name, String(value)] as const];
   });
 }
@@ -31,11 +35,10 @@ export function changeSettings(
   quote: (index: number) => string,
 ): string | undefined {
   const { settings } = context.server;
-  const changeable = settings.all();
   const values = new Map<string, string>();
   for (const [index, [given, wanted]] of changes.entries()) {
     const name = newName(given);
-    const setting = changeable.get(name) ?? FIXED_SETTINGS.get(name);
+    const setting = settings.get(name) ?? FIXED_SETTINGS.get(name);
     if (setting === undefined)
       return `ERR Unknown option or number of arguments for CONFIG SET - '${quote(index)}'`;
     const value = storedForm(setting.form, wanted);

@@ -1,7 +1,7 @@
 /** The size limit of a database, in the terms of Redis' `maxmemory`. */
 import type { SizeLimit } from "../../../../protocol/client/keyspaces.ts";
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
-import type { NodeStatus } from "../../../../protocol/messages.ts";
+import type { ServerContext } from "../context.ts";
 
 export interface DatabaseLimit {
   readonly maxmemory: number;
@@ -21,11 +21,11 @@ const POLICIES: Readonly<Record<SizeLimit["whenFull"], string>> = {
  * leads, so `usedBytes` is an estimate unless it leads all `shards`.
  */
 export function limitOfDatabase(
-  status: NodeStatus | undefined,
-  shards: number,
+  { ownStatus, shards }: ServerContext,
   database = "0",
 ): DatabaseLimit | undefined {
-  const keyspaces = status?.keyspaces;
+  const status = ownStatus();
+  const keyspaces = status?.hasSizeLimits ? status.keyspaces : undefined;
   const usage = keyspaces?.usage.find(
     ({ name }) => name === (database === "0" ? DEFAULT_KEYSPACE : database),
   );

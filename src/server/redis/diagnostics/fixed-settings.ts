@@ -8,7 +8,6 @@ import type { CommandContext } from "../context.ts";
 import { DATABASES } from "../databases/databases.ts";
 import { type DatabaseLimit, limitOfDatabase } from "./database-limit.ts";
 import { type Form, YES_NO } from "./ignored-settings.ts";
-import { ownStatus } from "./server-commands.ts";
 
 export interface FixedSetting {
   readonly form: Form;
@@ -113,7 +112,7 @@ export const FIXED_SETTINGS: ReadonlyMap<string, FixedSetting> = new Map(
 );
 
 function limitOf({ server, database }: CommandContext): DatabaseLimit | undefined {
-  return limitOfDatabase(ownStatus(server), server.shards, database?.name);
+  return limitOfDatabase(server, database?.name);
 }
 
 function outputLimits({ server: { limits } }: CommandContext): string {

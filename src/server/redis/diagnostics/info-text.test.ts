@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
@@ -23,6 +23,18 @@ test("the key counts of a small store are current, also in a pipeline", async ()
     ]);
     expect(info).toContain(`db0:keys=${n},`);
   }
+});
+
+test("INFO and CONFIG GET read only the figures that they show", async () => {
+  const { engine, keyspaceMeter } = node.components!;
+  using measures = spyOn(keyspaceMeter, "status");
+  using scans = spyOn(engine, "iterate");
+  await client.pipeline([
+    ["INFO", "server", "memory", "replication"],
+    ["CONFIG", "GET", "*"],
+  ]);
+  expect([measures.mock.calls, scans.mock.calls]).toEqual([[], []]);
+  expect(await fields("replication")).toMatchObject({ flotilla_shards_led: "4", flotilla_groups_held: "4" });
 });
 
 test("Errorstats counts error replies by their code", async () => {

@@ -1,6 +1,7 @@
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { Keyspace, KeyValue } from "../../../../protocol/messages.ts";
+import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import type { ScanPage } from "../../../data/transaction.ts";
 import type { Log, Timer } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
@@ -11,7 +12,16 @@ import type { ServerContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
 import type { DatabaseCount, DatabaseCounts } from "./database-counts.ts";
 import { ALL_DATABASES, countOf, DatabaseListing } from "./database-listing.ts";
-import { ask, databasesOf, type Estimate, estimateOf, nameOf, WAIT_MS, within } from "./own-requests.ts";
+import {
+  ask,
+  countFrom,
+  databasesOf,
+  type Estimate,
+  estimateOf,
+  nameOf,
+  WAIT_MS,
+  within,
+} from "./own-requests.ts";
 
 type CountedServer = ServerContext & { readonly log: Log };
 
@@ -19,13 +29,15 @@ type CountedServer = ServerContext & { readonly log: Log };
 const SHORT_WAIT_MS = 20;
 /** A slow count is not repeated for this many times its duration. */
 const REST_FACTOR = 20;
-/** A database within these limits is scanned. */
+/** A database within these limits is counted exactly. */
 const SMALL = { keys: 10_000, bytes: 8 * 1024 * 1024 };
 /** Of a larger one, at most this many keys are scanned, as a sample. */
 const SAMPLED_KEYS_MAX = 256;
 /** An estimate may count a key several times. */
 const OVERESTIMATE_MAX = 4;
 const SAMPLES_MAX = 64;
+/** An exact count ends after this many unfinished steps, because the estimate must have been far too low. */
+const PAUSES_MAX = 32;
 
 /**
  * How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that
@@ -142,6 +154,40 @@ export class KeyCounts implements DatabaseCounts {
     const scope = new DatabaseScope(this.#server, keyspace);
     const ranges = scope.listedRanges();
     const estimate = ranges && (await estimateOf(this.#server, ranges, keyspace));
+    const exact = estimate && isSmall(estimate) ? await this.#countExactly(ranges, keyspace) : undefined;
+    return exact ?? this.#sample(scope, keyspace, estimate);
+  }
+
+  /** Asks the replicas for their counters. `undefined`: those cannot tell all figures. */
+  async #countExactly(
+    ranges: readonly ShardRange[],
+    keyspace: Keyspace | undefined,
+  ): Promise<DatabaseCount | undefined> {
+    let [keys, expiring, leftMs, withExpiringFields, pauses] = [0, 0, 0, 0, 0];
+    for (const range of ranges) {
+      for (let shard = range.first; shard < range.end; ) {
+        const counted = await countFrom(this.#server, shard, range.end, keyspace, true);
+        if (counted?.details === undefined || counted.state === "needsScan") return undefined;
+        if (counted.state === "paused" && ++pauses > PAUSES_MAX) return undefined;
+        keys += counted.keys;
+        expiring += counted.expiring;
+        leftMs += counted.expiring * counted.details.averageTtlMs;
+        withExpiringFields += counted.details.withExpiringFields;
+        shard = counted.next;
+      }
+    }
+    return {
+      ...countOf(nameOf(keyspace), keys, expiring),
+      averageTtlMs: Math.round(leftMs / Math.max(1, expiring)),
+      withExpiringFields: Math.min(keys, withExpiringFields),
+    };
+  }
+
+  async #sample(
+    scope: DatabaseScope,
+    keyspace: Keyspace | undefined,
+    estimate: Estimate | undefined,
+  ): Promise<DatabaseCount> {
     const sample = new Sample();
     const hashes = new Sample();
     const share = await this.#scan(scope.listedShards(), keyspace, scanLimit(estimate), ({ key, type }) => {
@@ -153,7 +199,7 @@ export class KeyCounts implements DatabaseCounts {
     const scale = keys / Math.max(1, sample.count);
     let expiring = 0;
     let leftMs = 0;
-    for (const { key } of sample.kept) {
+    for (const { key } of known?.expiring === 0 ? [] : sample.kept) {
       const ttl = await ask(
         this.#server,
         { kind: "ttl", key, form: "left", consistency: "stale", keyspace: keyspace?.id },
@@ -213,15 +259,17 @@ export class KeyCounts implements DatabaseCounts {
   }
 }
 
+function isSmall({ keys, bytes }: Estimate): boolean {
+  return keys <= OVERESTIMATE_MAX * SMALL.keys && bytes <= OVERESTIMATE_MAX * SMALL.bytes;
+}
+
 /** How many keys to scan in a database of about this size. */
 function scanLimit(estimate: Estimate | undefined): number {
   if (estimate === undefined) return SMALL.keys;
-  const isSmall =
-    estimate.keys <= OVERESTIMATE_MAX * SMALL.keys && estimate.bytes <= OVERESTIMATE_MAX * SMALL.bytes;
   // The bytes may belong to deleted keys. Then the estimate has few keys, and a sample may still find all of
   // them.
   const fitting = Math.ceil((SMALL.bytes * estimate.keys) / estimate.bytes) || SAMPLED_KEYS_MAX;
-  return isSmall ? SMALL.keys : Math.min(SAMPLED_KEYS_MAX, fitting);
+  return isSmall(estimate) ? SMALL.keys : Math.min(SAMPLED_KEYS_MAX, fitting);
 }
 
 /**

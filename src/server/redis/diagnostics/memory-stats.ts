@@ -5,7 +5,6 @@ import type { CommandRow } from "../commands/server-command.ts";
 import type { ServerContext } from "../context.ts";
 import type { DatabaseCount } from "./database-counts.ts";
 import { memoryPeakBytes } from "./info-text.ts";
-import { ownStatus } from "./server-commands.ts";
 
 export const MEMORY_STATS: CommandRow = {
   name: "stats",
@@ -26,13 +25,13 @@ export const MEMORY_STATS: CommandRow = {
 };
 
 function writeStats(writer: Reply, server: ServerContext, databases: readonly DatabaseCount[]): void {
-  const status = ownStatus(server);
-  if (status === undefined) {
+  const memory = server.ownStatus()?.memoryUse();
+  if (memory === undefined) {
     writer.error(LOADING);
     return;
   }
-  const peakBytes = memoryPeakBytes(server, status);
-  const { heapBytes, residentBytes } = status.memory;
+  const peakBytes = memoryPeakBytes(server, memory);
+  const { heapBytes, residentBytes } = memory;
   const integers = Object.entries({
     "peak.allocated": peakBytes,
     "total.allocated": heapBytes,

@@ -1,5 +1,6 @@
 /** The requests that the server sends for itself, to count and list the databases. */
 import type { Counted } from "../../../../protocol/client/count-messages.ts";
+import type { ShardId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Consistency, Keyspace } from "../../../../protocol/messages.ts";
 import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import type { Clock } from "../../../env/env.ts";
@@ -54,17 +55,28 @@ export async function estimateOf(
   const sum = { keys: 0, expiring: 0, bytes: 0 };
   for (const { first, end } of ranges) {
     for (let shard = first; shard < end; ) {
-      const counted = await ask(
-        server,
-        { kind: "count", shard, shardEnd: end, isExact: false, consistency: "stale", keyspace: keyspace?.id },
-        (response) => response as Counted,
-      ).catch(() => undefined);
+      const counted = await countFrom(server, shard, end, keyspace, false);
       if (counted === undefined) return undefined;
       addEstimate(sum, counted);
       shard = counted.next;
     }
   }
   return sum;
+}
+
+/** One step of a count at any replica. `undefined`: none can be asked. */
+export function countFrom(
+  server: ServerContext,
+  shard: ShardId,
+  shardEnd: ShardId,
+  keyspace: Keyspace | undefined,
+  isExact: boolean,
+): Promise<Counted | undefined> {
+  return ask(
+    server,
+    { kind: "count", shard, shardEnd, isExact, consistency: "stale", keyspace: keyspace?.id },
+    (response) => response as Counted,
+  ).catch(() => undefined);
 }
 
 export function addEstimate(sum: Estimate, part: Readonly<Estimate>, weight = 1): void {

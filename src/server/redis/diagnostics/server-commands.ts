@@ -1,7 +1,6 @@
 /** Commands about the node and its settings. */
 
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
-import type { ClientResponse, NodeStatus } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText } from "../../../redis/errors.ts";
@@ -24,16 +23,16 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     differences: [
       "The command describes only the node that you are connected to. In a transaction or script, it " +
         "describes the leader that runs the transaction or script.",
-      "For a database of up to 10,000 keys and 8 MiB, `INFO keyspace` counts the keys in the node's own " +
-        "replicas at each call. For a larger database, `keys` is an estimate, which may be off by a tenth " +
+      "For a database of up to 10,000 keys and 8 MiB, `INFO keyspace` has the current number of keys in the " +
+        "node's own replicas. For a larger database, `keys` is an estimate, which may be off by a tenth " +
         "or more. A recently overwritten key may count several times. Use `DBSIZE` for the exact number.",
       "After many deletions, `keys` is an estimate until compaction has removed the deleted values. For a " +
         "large leaderless database, the estimate may be far too low. Until the first count has ended, " +
         "`avg_ttl` is 0.",
       "`INFO` omits a database only if its leaders confirm within half a second that it is empty. Otherwise " +
         "it lists the database with at least one key. So a node without a majority lists all 16 databases.",
-      "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
-        "`subexpiry` is an estimate.",
+      "For a larger database, `expires`, `avg_ttl` and `subexpiry` are estimates. They may also be estimates " +
+        "for more than 64 keys in a database that is leaderless or has a size limit.",
       "`INFO keyspace` returns the previous counts if counting takes more than half a second. Inside a " +
         "transaction or script, it cannot wait: it returns the counts of the node's last `INFO`, and at least " +
         "one key for every database that exists.",
@@ -137,52 +136,27 @@ export function currentInfo(
   sections: Arguments,
   database: string | undefined,
 ): string {
-  const status = ownStatus(server);
-  const limit = limitOfDatabase(status, server.shards, database);
   const asker = { server, database: database === "0" ? undefined : database };
   const names = sections.map(sectionName);
-  return infoText(status, asker, isWanted("Keyspace", names) ? server.keyCounts.atOnce() : [], names, limit);
-}
-
-/** `undefined`: the node is loading or stopping. */
-export function ownStatus(server: ServerContext): NodeStatus | undefined {
-  const response = requestOwnStatus(server);
-  return response?.kind === "nodeStatus" ? response.status : undefined;
-}
-
-/** A node reports its own status synchronously. */
-function requestOwnStatus(server: ServerContext): ClientResponse | undefined {
-  let result: ClientResponse | undefined;
-  const reply = (_requestId: number, response: ClientResponse): void => {
-    result = response;
-  };
-  server.handler.execute({ kind: "status", scope: "node" }, { reply }, 0, "forward");
-  return result;
+  const limit = isWanted("Memory", names) ? limitOfDatabase(server, database) : undefined;
+  return infoText(asker, isWanted("Keyspace", names) ? server.keyCounts.atOnce() : [], names, limit);
 }
 
 async function info(context: CommandContext, args: Arguments, position: number): Promise<void> {
   const sections = args.slice(1).map(sectionName);
   const { server } = context;
   if (server.isLoading) {
-    context.begin(position).verbatim(infoText(undefined, context, [], sections));
+    context.begin(position).verbatim(infoText(context, [], sections));
     context.end(position);
     return;
   }
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const { database } = context;
   const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
-  const response = requestOwnStatus(server);
-  if (response?.kind === "error") {
-    context.error(position, errorText(response));
-    return;
-  }
-  const status = response?.kind === "nodeStatus" ? response.status : undefined;
-  let limit = isWanted("Memory", sections)
-    ? limitOfDatabase(status, server.shards, database?.name)
-    : undefined;
+  let limit = isWanted("Memory", sections) ? limitOfDatabase(server, database?.name) : undefined;
   if (limit !== undefined)
     limit = { ...limit, usedBytes: (await server.keyCounts.bytesOf(database)) ?? limit.usedBytes };
-  const text = infoText(status, context, databases, sections, limit);
+  const text = infoText(context, databases, sections, limit);
   context.begin(position).verbatim(hidesRole ? text.replace("role:master\r\n", "") : text);
   context.end(position);
 }

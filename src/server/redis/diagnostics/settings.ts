@@ -44,16 +44,23 @@ export class RedisSettings {
     else if (name === "notify-keyspace-events") this.setKeyEvents(value);
   }
 
-  all(): ReadonlyMap<string, Setting> {
-    const integer = (value: number): Setting => ({ form: "integer", value: String(value) });
-    return new Map([
-      ...this.#ignored,
-      ["latency-monitor-threshold", integer(this.latencyThresholdMs)],
-      // Redis does not show `n` beside `A`, although it applies.
-      ["notify-keyspace-events", { form: "events", value: this.keyEvents.replace("An", "A") }],
-      ["slowlog-log-slower-than", integer(this.slowerThanUs)],
-      ["slowlog-max-len", integer(this.slowCommandsMax)],
-      ["tracking-table-max-keys", { form: "count", value: String(this.trackedKeysMax) }],
-    ]);
+  get(name: string): Setting | undefined {
+    return this.#ignored.get(name) ?? EFFECTIVE.get(name)?.(this);
   }
 }
+
+const integer = (value: number): Setting => ({ form: "integer", value: String(value) });
+
+const EFFECTIVE = new Map<string, (settings: RedisSettings) => Setting>([
+  ["latency-monitor-threshold", ({ latencyThresholdMs }) => integer(latencyThresholdMs)],
+  // Redis does not show `n` beside `A`, although it applies.
+  ["notify-keyspace-events", ({ keyEvents }) => ({ form: "events", value: keyEvents.replace("An", "A") })],
+  ["slowlog-log-slower-than", ({ slowerThanUs }) => integer(slowerThanUs)],
+  ["slowlog-max-len", ({ slowCommandsMax }) => integer(slowCommandsMax)],
+  ["tracking-table-max-keys", ({ trackedKeysMax }) => ({ form: "count", value: String(trackedKeysMax) })],
+]);
+
+export const CHANGEABLE_NAMES: readonly string[] = [
+  ...IGNORED_SETTINGS.map(([name]) => name),
+  ...EFFECTIVE.keys(),
+];
