@@ -33,6 +33,14 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "three nodes: 70% GET of 1 KB, 1,000 a second # \\S+ # # # - # # # - # #",
     "three nodes: SET, pipelines, through a follower # \\S+ # # # - # # # - - -",
   ],
+  commands: [
+    "--rounds 1 --scale 0.002 --warmup 0.001 --rows ^list.50:|^JSON.1000:|^HTTP.100:|^binary.protocol.100:",
+    "list 50: DUMP <a>, single # # #",
+    "JSON 1000: JSON.GET <a> \\$.first # # #",
+    "HTTP 100: PUT # # #",
+    "binary protocol 100: get, single # # #",
+    "ours beside Redis # #",
+  ],
   compare: [
     `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,
     `transfers, 64 clients etcd ${RATES}`,

@@ -68,7 +68,7 @@ export const MODULE_FAMILIES: readonly Family[] = [
       BF.MEXISTS <a> 20+[<m>]
       BF.RESERVE <to> 0.01 <size>; (DEL <to>)`,
     single: `
-      BF.ADD <a> <n>
+      BF.ADD <a> <n> -> 0
       BF.SCANDUMP <a> 1
       RESTORE restored 0 <dump> REPLACE`,
   },
