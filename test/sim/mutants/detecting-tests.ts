@@ -292,7 +292,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "put-leaves-chunks-behind": "replicas with different layouts match a model",
     "flush-leaves-chunks-behind": "replicas with different layouts match a model",
     "restart-forgets-the-shards-with-chunks": "replicas with different layouts match a model",
-    "joined-value-survives-a-raft-snapshot": "replicas with different layouts match a model",
+    "joined-value-survives-a-raft-snapshot": "a Raft snapshot replaces the value that was joined",
     "snapshot-reads-the-newest-chunks": "replicas with different layouts match a model",
     "chunks-below-level-10": "below level 10, a replica stores whole values",
   },

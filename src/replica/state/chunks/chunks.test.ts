@@ -307,6 +307,17 @@ test("the value of an old command stays whole, because the engine expires it", a
   expect(replica.rowsIn(SECTIONS.chunks)).toEqual([]);
 });
 
+test("a Raft snapshot replaces the value that was joined last", async () => {
+  const replicas = [await TestReplica.open(CHUNK_BYTES), await TestReplica.open(CHUNK_BYTES)] as const;
+  const lastByte = (): unknown => replicas[0].data.get(SHARD, undefined, ON_KEY.key)!.value.at(-1);
+  for (const [at, replica] of replicas.entries())
+    replica.apply(put(100), { ...ON_KEY, kind: "splice", offset: 99, length: 1, value: Uint8Array.of(at) });
+  expect(lastByte()).toBe(0);
+  // Two snapshots lead back to the same bank.
+  for (let n = 0; n < 2; n++) replicas[0].install(replicas[1]);
+  expect(lastByte()).toBe(1);
+});
+
 test("both groups of a split delete the chunks of their values", async () => {
   const replica = await TestReplica.open();
   replica.apply(put(100_000), { ...put(100_000), shard: SHARDS.first });
