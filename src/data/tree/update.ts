@@ -75,8 +75,9 @@ function updateLeaf(
     if (run.length > 0 && (comparison <= 0 || isRepeated(key, following!))) {
       insertItems(cache, path, run);
       indexes[0]! += run.length - 1;
+      if (isDone) return next;
       run = [];
-      if (!isDone) comparison = compareAt(cache, path, following);
+      comparison = compareAt(cache, path, following);
     }
     if (isDone) return next;
     work.chargeBytes(following.length);
