@@ -119,10 +119,15 @@ function cutsOf(limits: PageLimits, page: Page, edge: Edge): number[] {
   const fillBetween = (from: number, to: number): number =>
     edge === "first" ? fillOf(limits, page, length - to, length - from) : fillOf(limits, page, from, to);
   const cuts: number[] = [];
-  for (let start = 0, end = 1; end < length; end++) {
-    const part = cuts.length + 1;
-    const exceedsShare = part < evenParts && fillBetween(0, end + 1) > (part * fill) / evenParts;
-    if (!exceedsShare && fillBetween(start, end + 1) <= 1) continue;
+  for (let start = 0, part = 1; ; part++) {
+    const share = part < evenParts ? (part * fill) / evenParts : fill;
+    let end = start + 1;
+    for (let high = length; end < high; ) {
+      const middle = (end + high + 1) >>> 1;
+      if (fillBetween(0, middle) <= share && fillBetween(start, middle) <= 1) end = middle;
+      else high = middle - 1;
+    }
+    if (end === length) break;
     cuts.push(edge === "first" ? length - end : end);
     start = end;
   }
@@ -133,10 +138,7 @@ function cutsOf(limits: PageLimits, page: Page, edge: Edge): number[] {
 function splitOff(cache: PageCache, page: Page, cuts: readonly number[]): Uint8Array {
   const { height, length } = page;
   const children = cuts.map((at, i) => {
-    const right = cache.create(
-      height,
-      page.bytes.subarray(page.keyAt(at), page.keyAt(cuts[i + 1] ?? length)),
-    );
+    const right = cache.create(height, page.items(at, cuts[i + 1] ?? length));
     cache.work.chargeBytes(right.size);
     return Page.childItem(
       height === 0 ? encodeKey(cache, boundBefore(cache, page, at)) : takeFirstKey(right),
@@ -146,7 +148,7 @@ function splitOff(cache: PageCache, page: Page, cuts: readonly number[]): Uint8A
   page.replaceItems(cuts[0]!, length - cuts[0]!, NO_BYTES);
   // A cached page must not keep the memory of a long run of items.
   if (page.bytes.length > BUFFER_BYTES) page.detach();
-  return concatBytes(children);
+  return children.length === 1 ? children[0]! : concatBytes(children);
 }
 
 /** Returns the shortest key that separates the items `index - 1` and `index`: "ap" for "ant" and "apple". */
