@@ -253,7 +253,12 @@ export function endOfString(text: Uint8Array, start: number): number {
     if (byte === QUOTE) return at + 1;
     if (byte === BACKSLASH) at++;
   }
-  for (at = text.indexOf(QUOTE, at); at >= 0; at = text.indexOf(QUOTE, at + 1)) {
+  return endOfLongString(text, at);
+}
+
+/** This is a separate function, so that `endOfString` stays small enough to be inlined. */
+function endOfLongString(text: Uint8Array, from: number): number {
+  for (let at = text.indexOf(QUOTE, from); at >= 0; at = text.indexOf(QUOTE, at + 1)) {
     let backslashes = 0;
     while (text[at - 1 - backslashes] === BACKSLASH) backslashes++;
     if (backslashes % 2 === 0) return at + 1;
