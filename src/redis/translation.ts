@@ -66,10 +66,12 @@ export interface Scope {
   /** Whether one scan of all shards covers exactly the listed ones, and saves a round trip for each. */
   prefersMergedScans(): boolean;
   /**
-   * The listed shards, in ranges within one group each, if their leaders can count keys. A transaction has to
-   * scan.
+   * The listed shards, in ranges within one group each, if their leaders can count keys. A transaction
+   * has `count` instead.
    */
   listedRanges?(): readonly ShardRange[] | undefined;
+  /** See `Transaction.count`. */
+  count?(shard: ShardId): number | undefined;
   /** See `Transaction.randomPlace`. A connection asks the leaders with `count` instead. */
   randomPlace?(random: Random): KeyPlace | undefined;
   shardOf(key: Uint8Array): ShardId;

@@ -62,6 +62,20 @@ test("only the first DBSIZE scans, also after writes and a split", async () => {
   expect(await client.call("DBSIZE")).toBe(":0");
 });
 
+test("DBSIZE in a script and INFO use counters, and see the client's writes", async () => {
+  using client = await start(1, { shards: 4, groups: 1 });
+  await load(client, 0, 500);
+  await untilInfo(client, /db0:keys=500,expires=0,avg_ttl=0,/);
+  await client.call("SET", "soon", "1", "EX", "1000");
+  expect(await scanned(client, "INFO", "keyspace")).toEqual([
+    expect.stringMatching(/db0:keys=501,expires=1,avg_ttl=(9\d{5}|1000000),/),
+    0,
+  ]);
+  expect(await scanned(client, "EVAL_RO", "return redis.call('dbsize')", "0")).toEqual([":501", 0]);
+  const script = "redis.call('del', 'key1', 'key2') redis.call('set', 'new', 1) return redis.call('dbsize')";
+  expect(await scanned(client, "EVAL", script, "0")).toEqual([":500", 0]);
+});
+
 test.each(["forward", "moved"] as const)(
   "with the redirect mode %s, each key counts once",
   async (redirect) => {

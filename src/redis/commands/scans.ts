@@ -74,7 +74,8 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
         "of leader.",
       "Later calls answer at once, until ten minutes pass without a call. During that time, each " +
         "write also reads the value that it replaces.",
-      "In a transaction, a script or a leaderless keyspace, every call reads all keys.",
+      "In a leaderless keyspace, every call reads all keys. So does a call in a transaction or script " +
+        "in database 0, if the cluster has several Raft groups.",
     ],
     translate: (_args, scope) => countSeries(scope),
   },

@@ -1,11 +1,11 @@
-/** DBSIZE. A connection asks the groups for their counters where it can. Otherwise the keys are scanned. */
+/** DBSIZE. It uses the counters of the groups where it can. Otherwise the keys are scanned. */
 import type { Count, Counted } from "../../../protocol/client/count-messages.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import type { Reply } from "../reply.ts";
 import type { RequestSeries, Scope } from "../translation.ts";
-import { ALL_KEYS, scanListed, scanRange } from "./scan.ts";
+import { ALL_KEYS, scanRange } from "./scan.ts";
 
 /** Yields one request at a time, and resumes with its response. */
 type Counting = Generator<Count | Scan, void, never>;
@@ -22,7 +22,7 @@ export function countSeries(scope: Scope): RequestSeries {
     keys += count;
   };
   const unstarted: Counting[] = scope.listedRanges?.()?.map((range) => countRange(range, add)) ?? [
-    scanListed(scope, ALL_KEYS, () => add(1)),
+    countShards(scope, add),
   ];
   const ready: (readonly [Counting, Count | Scan])[] = [];
   const inFlight = new Map<number, Counting>();
@@ -46,6 +46,14 @@ export function countSeries(scope: Scope): RequestSeries {
     },
     reply: (reply: Reply) => reply.integer(keys),
   };
+}
+
+function* countShards(scope: Scope, add: (keys: number) => undefined): Counting {
+  for (const shard of scope.listedShards()) {
+    const keys = scope.count?.(shard);
+    if (keys !== undefined) add(keys);
+    else yield* scanRange({ ...ALL_KEYS, shard }, () => add(1));
+  }
 }
 
 function* countRange({ first, end }: ShardRange, add: (keys: number) => undefined): Counting {

@@ -85,6 +85,30 @@ test("counters match a scan, while writes and expiry interleave with their steps
   expect(compared).toBeGreaterThan(300);
 });
 
+test("a transaction counts what it would scan, whatever is pending or has expired", () => {
+  const random = seededRandom(SEED);
+  const { machine, run, apply, expire, clock } = laggingLeader();
+  const all = {
+    start: new Uint8Array(0),
+    end: undefined,
+    limit: 1000,
+    keysOnly: true,
+    withTypes: true,
+  } as const;
+  for (let step = 0; step < 600; step++) {
+    clock.nowMs += random.below(6);
+    let counts: (number | undefined)[] = [undefined, 0];
+    run((transaction) => {
+      for (let left = random.below(4); left > 0; left--) mutate(random, transaction);
+      counts = [transaction.count(SHARD), transaction.scan(SHARD, all).entries.length];
+    });
+    expect(counts[0], `step ${step}`).toBe(counts[1]!);
+    if (random.below(30) === 0) expire();
+    if (random.below(3) === 0) apply();
+    if (random.below(100) === 0) machine.data.counters.restore();
+  }
+});
+
 test("a brief counter ends after many writes, unless DBSIZE has used it", () => {
   const { machine, run, apply } = laggingLeader();
   const { counters } = machine.data;

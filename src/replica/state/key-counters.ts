@@ -1,9 +1,10 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
+import type { Work } from "../../data/work-meter.ts";
 import type { StoredEntry } from "../../storage/engine.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, partsOf, shardOfEngineKey } from "./engine-keys.ts";
-import { type CounterDump, KeyCounter } from "./key-counter.ts";
+import { BYTES_PER_ENTRY, type CounterDump, KeyCounter } from "./key-counter.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 
 /**
@@ -17,6 +18,8 @@ export const UNUSED_MS_MAX = 10 * 60_000;
  * as counting a small database again.
  */
 export const BRIEF_WRITES_MAX = 2000;
+/** A transaction checks its CPU time after counting this many entries. */
+const ENTRIES_PER_CHECK = 1000;
 
 /** The stored counter of each keyspace shard. */
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
@@ -70,6 +73,26 @@ export class KeyCounters {
     if (this.#brief.has(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
     this.#writes = 0;
     return known ?? this.#create(keyspaceShard);
+  }
+
+  /**
+   * Like `use`, and finishes `KeyCounter.advance` at once, for a transaction. If `work` ends that, the
+   * counter keeps its progress. `undefined`: the shard must be scanned.
+   */
+  advanced(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    logMs: number,
+    untilMs: number,
+    work: Work,
+  ): KeyCounter | undefined {
+    const counter = this.use(shard, keyspace);
+    for (;;) {
+      const budget = { entries: ENTRIES_PER_CHECK };
+      const state = counter.advance(logMs, untilMs, budget);
+      work.chargeBytes(BYTES_PER_ENTRY * (ENTRIES_PER_CHECK - (state === "paused" ? 0 : budget.entries)));
+      if (state !== "paused") return state === "done" ? counter : undefined;
+    }
   }
 
   /** Returns the counter, creating it if necessary, and makes it permanent until `release` is called. */

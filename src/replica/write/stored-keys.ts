@@ -12,5 +12,5 @@ export interface StoredKeys
   readonly pages?: GroupData["pages"];
   readonly prepareScan?: GroupData["prepareScan"];
   readonly receipts?: Pick<GroupData["receipts"], "has">;
-  readonly counters?: Pick<GroupData["counters"], "find"> | undefined;
+  readonly counters?: Pick<GroupData["counters"], "find" | "advanced"> | undefined;
 }
