@@ -121,3 +121,9 @@ test("an operator's request excludes others until it times out", () => {
 test("a refusal names the member that is down", () => {
   expect(setUp(oneGroup(3), "n2").force(5)).toContain("its member n2 is down");
 });
+
+test("spares are listed by name, whatever the order of their joins", () => {
+  const metadata = withoutAutoSplit(oneGroup(6));
+  const nodes = Object.fromEntries(Object.entries(metadata.nodes).reverse());
+  expect(splitChoice({ ...metadata, nodes }, () => true).spares.join()).toBe("n4,n5,n6");
+});

@@ -50,7 +50,9 @@ export function splitChoice(
   const running = Object.entries(metadata.nodes)
     .filter(([id, { state }]) => state === "member" && isUp(nodeId(id)))
     .map(([id, { replaces }]) => ({ id, replaces }));
-  const counted = withoutReplaced(running).map(({ id }) => nodeId(id));
+  const counted = withoutReplaced(running)
+    .map(({ id }) => nodeId(id))
+    .sort();
   const nodes = counted.length;
   const targetGroups = groupCountFor(nodes, settings);
   const none = { nodes, targetGroups, spares: [], down: [], due: [] };
