@@ -1,6 +1,7 @@
 /** Blocking commands share the requests of a pipeline, but nothing passes one that has to wait. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { ClusterMap } from "../../../src/server/redis/cluster/cluster-map.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -155,6 +156,18 @@ describe.each([
     expect(openReceipts(cluster)).toBe(0);
     expect(await cluster.ask(cluster.machines[2], ["LRANGE", QUEUE, "0", "-1"])).toEqual(["d"]);
   });
+});
+
+test("a node notices that a client has left, although the queue behind its pop is full", async () => {
+  const cluster = await SeveralGroups.start(SEED, 1);
+  await ask(cluster, PUSH);
+  const reads = times(DEFAULT_SERVER_LIMITS.requestsInFlightMax, `GET ${NEAR}`);
+  const { connection, release } = await holdBatch(cluster, `INCR ${NEAR}`, `BLPOP ${QUEUE} 0`, ...reads);
+  connection.close();
+  await cluster.wait(30);
+  release();
+  await cluster.wait(1000);
+  expect(await ask(cluster, `LLEN ${QUEUE}`)).toBe("1");
 });
 
 test("the writes behind a blocked pop do not count as in flight", async () => {

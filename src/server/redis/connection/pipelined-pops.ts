@@ -23,6 +23,10 @@ export class PipelinedPops {
     this.#client = client;
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
   /** Lets a planned blocking command wait in the queue, if it can. */
   join(pop: PendingCommand): void {
     const client = this.#client;
