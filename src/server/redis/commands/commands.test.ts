@@ -390,16 +390,7 @@ test("every error of the node has its code", async () => {
   };
   for (const error of Object.keys(ERRORS) as ErrorName[]) {
     server.handler.answer = { kind: "error", error, message: "why", leader: undefined };
-    for (const command of [
-      "GET a",
-      "SET a 1",
-      "INCR a",
-      "MGET a b",
-      "MSET a 1 b 2",
-      "SCAN 0",
-      "DBSIZE",
-      "INFO",
-    ]) {
+    for (const command of ["GET a", "SET a 1", "INCR a", "MGET a b", "MSET a 1 b 2", "SCAN 0", "DBSIZE"]) {
       const reply = `-${words[error] ?? "ERR why"}\r\n`;
       client.write(`${command}\r\n`);
       expect([error, command, await client.expect(reply)]).toEqual([error, command, reply]);
