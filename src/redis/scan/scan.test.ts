@@ -161,16 +161,12 @@ test("in moved mode each node returns the keys that it leads, all nodes together
   expect([counted, listed]).toEqual([100, 100]);
 });
 
-test("SCAN and RANDOMKEY search neither every shard of a large database, nor a small one shard by shard", async () => {
-  const { handler, node, port } = await start({}, { shards: 64, groups: 1 });
+test("RANDOMKEY does not search a small database shard by shard", async () => {
+  const { handler, port } = await start({}, { shards: 64, groups: 1 });
   using client = await RespClient.connect(port);
   using execute = spyOn(handler, "execute");
   expect(await client.call("RANDOMKEY")).toBe("$-1");
   expect(execute.mock.calls.filter(([{ kind }]) => kind === "scan").length).toBeLessThan(10);
-  await client.call("MSET", ...Array.from({ length: 1000 }, (_, i) => [`key${i}`, "v"]).flat());
-  using iterate = spyOn(node.components!.engine, "iterate");
-  await client.call("SCAN", "0");
-  expect(iterate.mock.calls.length).toBeLessThan(10);
 });
 
 test("a cursor with an unknown shard ends the scan", async () => {

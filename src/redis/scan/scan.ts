@@ -133,11 +133,7 @@ export function* scanFrom(
     shard = shards.find((id) => id === position.shard) ?? shards[0];
     start = position.start;
   } else {
-    if (
-      position.shard === 0 &&
-      scope.prefersMergedScans() &&
-      (yield* scanAtOnce(listed, range, limit, visit))
-    )
+    if (position.shard === 0 && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit)))
       return undefined;
     shard = listed.find((id) => id >= position.shard);
   }
@@ -177,15 +173,7 @@ function* findPosition(
  * Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a
  * position within one shard.
  */
-function* scanAtOnce(
-  shards: readonly ShardId[],
-  range: KeyRange,
-  limit: number,
-  visit: (entry: KeyValue) => void,
-): Scanning<boolean> {
-  // A merged scan searches every shard. It is in vain if one shard has far more than its share of the limit.
-  const share = 1 + Math.ceil((2 * limit) / shards.length);
-  if (yield* scanRange({ ...range, shard: shards[0], limit: share }, () => undefined)) return false;
+function* scanAtOnce(range: KeyRange, limit: number, visit: (entry: KeyValue) => void): Scanning<boolean> {
   const entries: KeyValue[] = [];
   const options = { ...range, shard: undefined, limit: Math.min(limit, PAGE_ENTRIES_MAX) };
   const last = yield* scanRange(
