@@ -416,7 +416,7 @@ describe("transactions", () => {
     );
     core.script({ committed: entriesFrom(1, 1, [dataOf(1, 0, put("a", "")), ...edits]) });
     turn();
-    expect(shard.appliedIndex).toBe(logIndex(11));
+    expect(shard.appliedIndex).toBe(logIndex(12));
     core.script({ committed: entriesFrom(17, 1, [dataOf(1, 0)]) });
     turn();
     expect(shard.appliedIndex).toBe(logIndex(17));
