@@ -27,7 +27,7 @@ export interface CommandRunner {
    * Returns the reply to a short read, borrowed until the next call, or `undefined` if it is long or an
    * error.
    */
-  runDirect?(request: DirectQuery, transaction: DirectTransaction, work: WorkMeter): Uint8Array | undefined;
+  runDirect?(request: DirectQuery, transaction: Transaction, work: WorkMeter): Uint8Array | undefined;
   /** Frees what the runner holds for the last result of `run`, which the caller will not deliver. */
   discardResult?(): void;
   /** The keys that the commands name, and the watched keys with their tokens. */
@@ -39,11 +39,6 @@ export interface CommandRunner {
   beginsByAdding(request: Call): boolean;
   /** The blocked clients. */
   readonly waiters: WriteListener;
-}
-
-export interface DirectTransaction extends Transaction {
-  /** Whether the read has met a key that has expired by the clock only. Its reply is then discarded. */
-  readonly metOverdueKey: boolean;
 }
 
 export interface DeclaredKey {

@@ -15,13 +15,14 @@ export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & {
     readonly stepLimits: () => StepLimits;
     readonly memory: MemoryAccount;
-    readonly statistics: { lookedUp(exists: boolean): void };
     info(sections: Arguments, database: string | undefined): string;
   };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: the sender omitted it. */
   readonly database: string | undefined;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;
+  /** Counts a hit or a miss for INFO. */
+  lookedUp(exists: boolean): void;
   /** Whether the user may read every key, which a command needs for keys that it derives from data. */
   mayReadAllKeys(): boolean;
   /** Whether the user may run a command. `undefined`: there is no such command. */

@@ -133,9 +133,9 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     keys: [keyAt(1, "RO")],
     summary: "Returns the length of a value in bytes.",
     syntax: "key",
-    execute: (transaction, args, reply, { node }) => {
+    execute: (transaction, args, reply, environment) => {
       const { exists, length } = new StringParts(transaction, args[1]!);
-      node.statistics.lookedUp(exists);
+      environment.lookedUp(exists);
       reply.integer(length);
     },
     translate: (args) => ({
