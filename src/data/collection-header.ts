@@ -8,7 +8,7 @@
 import { type CollectionType, KEY_TYPES, type KeyType } from "../../protocol/key-types.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { copyBytes } from "../lib/copy-bytes.ts";
-import type { KeyEntry } from "./transaction.ts";
+import type { KeyEntry } from "./key-entry.ts";
 import { lengthOf } from "./value-parts.ts";
 
 export type { CollectionType, KeyType };

@@ -1,6 +1,6 @@
 /** Reads the length or a range of a value, which for a long one is much cheaper than `KeyEntry.value`. */
 import type { Splice } from "../lib/splices.ts";
-import type { KeyEntry } from "./transaction.ts";
+import type { KeyEntry } from "./key-entry.ts";
 
 export function lengthOf(entry: Pick<KeyEntry, "value" | "length">): number {
   return entry.length ?? entry.value.length;

@@ -13,7 +13,6 @@ import type { KeyEntry } from "../../../data/transaction.ts";
 import { lengthAfterSplice, type Splice, spliceInPlace } from "../../../lib/splices.ts";
 import type { Engine, StoredEntry } from "../../../storage/engine.ts";
 import { unlessDamaged } from "../../../storage/storage-error.ts";
-import type { ApplyBuffer } from "../apply-buffer.ts";
 import { chunkKeyOf, directoryKeyOf } from "../engine-keys.ts";
 import {
   type Chunk,
@@ -40,7 +39,19 @@ export const CHUNK_BYTES_MAX = 2 * PUT_FACTOR * DEFAULT_CHUNK_BYTES;
 /** Deleting a row takes about as long as moving this many bytes. */
 const ROW_BYTES = 4096;
 
-type Writer = Pick<ApplyBuffer, "put" | "delete" | "edit" | "commit">;
+/** The part of `ApplyBuffer` that writes rows. */
+interface Writer {
+  put(
+    key: Uint8Array,
+    value: Uint8Array,
+    expiresAt?: number,
+    revision?: number,
+    isCollection?: boolean,
+  ): void;
+  delete(key: Uint8Array): void;
+  edit(key: Uint8Array, stored: StoredEntry, splices: readonly Splice[]): number;
+  commit(): void;
+}
 
 /**
  * The chunked values of all groups on a node. Each method takes the engine key of a value. Those that write
