@@ -139,7 +139,7 @@ export function nodeStatus(sources: StatusSources, replicas = replicaRows(source
 }
 
 /** One row for each replica, including that of the system group. */
-export function replicaRows({ host }: StatusSources): NodeStatus["shards"] {
+function replicaRows({ host }: StatusSources): NodeStatus["shards"] {
   return host.replicas.map((replica) => replica.status());
 }
 

@@ -3,19 +3,19 @@
  * a cluster.
  */
 
-import { rangeOf, SYSTEM_SHARD } from "../../../../protocol/client/shard-rows.ts";
+import { rangeOf } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { hasShard } from "../../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
-import { replicaRows, type StatusSources } from "../../../cluster/status/node-status.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { LOADING, notSupported } from "../../../redis/errors.ts";
 import { refusedWith } from "../../../redis/refusal.ts";
 import { type CommandRow, type RunCommand, runOf } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { dataReplicasOf, type OwnStatus } from "../own-status.ts";
 import { hidesCluster } from "../sentinel/handshake.ts";
 import {
   type ClusterView,
@@ -234,7 +234,7 @@ function withStatus(
     writer: RespWriter,
     context: CommandContext,
     topology: Topology,
-    status: StatusSources,
+    status: OwnStatus,
     args: Arguments,
   ) => void,
 ): RunCommand {
@@ -278,13 +278,13 @@ function writeShards(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: StatusSources,
+  status: OwnStatus,
 ): void {
   const { cluster } = context.server;
   const view = viewFor(context, topology);
   const groups = rangesByHolders(view);
   const known = { cluster, peers: status.peers() };
-  const replicas = replicaRows(status).filter((row) => row.shard !== SYSTEM_SHARD);
+  const replicas = dataReplicasOf(status);
   writer.arrayHeader(groups.length);
   for (const ranges of groups) {
     const { first, leader, followers } = ranges[0]!;
@@ -326,7 +326,7 @@ function writeNodes(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: StatusSources,
+  status: OwnStatus,
 ): void {
   const view = viewOf(context, topology, status);
   writer.verbatim(topology.nodes.map(({ id }) => `${nodeLine(view, id)}\n`).join(""));
@@ -336,7 +336,7 @@ function writeReplicas(
   writer: RespWriter,
   context: CommandContext,
   topology: Topology,
-  status: StatusSources,
+  status: OwnStatus,
   args: Arguments,
 ): void {
   const wanted = fromUtf8(args[2]!);
@@ -360,7 +360,7 @@ function viewFor(context: CommandContext, topology: Topology): Topology {
   return clientView(topology, redirect, cluster.self, sentinel.health, spreadMaster);
 }
 
-function viewOf(context: CommandContext, topology: Topology, status: StatusSources): ClusterView {
+function viewOf(context: CommandContext, topology: Topology, status: OwnStatus): ClusterView {
   const { server } = context;
   return {
     cluster: server.cluster,

@@ -1,12 +1,12 @@
 import { machine, release, totalmem, type } from "node:os";
-import { rangeOf, SYSTEM_SHARD } from "../../../../protocol/client/shard-rows.ts";
+import { rangeOf } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
 import { widthOf } from "../../../../protocol/shard-range.ts";
-import { replicaRows, type StatusSources } from "../../../cluster/status/node-status.ts";
 import { inWords } from "../../../health/figures.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import { MODULE_VERSION, MODULES } from "../commands/modules.ts";
 import type { ServerContext } from "../context.ts";
+import { dataReplicasOf, type OwnStatus } from "../own-status.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { replicaFields } from "../sentinel/replica-fields.ts";
 import { percentile } from "./command-times.ts";
@@ -22,7 +22,7 @@ type Field = readonly [name: string, value: string | number];
 interface Sources {
   readonly asker: InfoAsker;
   readonly server: ServerContext;
-  readonly status: StatusSources;
+  readonly status: OwnStatus;
   readonly databases: readonly DatabaseCount[];
   readonly limit: DatabaseLimit | undefined;
 }
@@ -270,7 +270,7 @@ function statsFields({ server, status }: Sources): readonly Field[] {
 
 /** Clients look for a master to write to, and any node accepts writes. */
 function replicationFields({ asker, status }: Sources): readonly Field[] {
-  const held = replicaRows(status).filter(({ shard }) => shard !== SYSTEM_SHARD);
+  const held = dataReplicasOf(status);
   const led = held.filter(({ role }) => role === "leader");
   const shardsOf = (rows: typeof held): number => rows.reduce((sum, row) => sum + widthOf(rangeOf(row)), 0);
   const peers = status.peers();
@@ -299,7 +299,7 @@ function cpuFields({ status: { eventLoop } }: Sources): readonly Field[] {
   ];
 }
 
-function accessFields(status: StatusSources): readonly Field[] {
+function accessFields(status: OwnStatus): readonly Field[] {
   const { isExposed, isOpen, users } = status.access();
   return [
     ["flotilla_users", users],
@@ -307,7 +307,7 @@ function accessFields(status: StatusSources): readonly Field[] {
   ];
 }
 
-function tlsFields(status: StatusSources): readonly Field[] {
+function tlsFields(status: OwnStatus): readonly Field[] {
   const certificate = status.certificate();
   if (certificate === undefined) return [["flotilla_tls", "off"]];
   return [
