@@ -71,6 +71,8 @@ export interface PeerNetwork {
    * arrives. With `isAnswer`, it includes the way of the message that `node` answers.
    */
   lagMs(node: NodeId, isAnswer: boolean): number;
+  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
+  unheardMs(node: NodeId): number;
 }
 
 /** What a sender of bulk data needs to know about its links. */

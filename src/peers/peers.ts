@@ -49,8 +49,6 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
    * Whether `node`, which may be this one, has said on its current connection that it is ready for clients.
    */
   isServing(node: NodeId): boolean;
-  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
-  unheardMs(node: NodeId): number;
   isConnected(node: NodeId): boolean;
   /** The handshake message (hello) of `node`, or `undefined` if it is not connected. */
   helloOf(node: NodeId): PeerHello | undefined;

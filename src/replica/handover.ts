@@ -58,7 +58,7 @@ export class Handover {
    * their nodes find no successors, and the leaders stay.
    */
   get #reason(): DeclineReason | undefined {
-    const { disk, pauses, timings, isDamaged, isWarmingUp } = this.#deps;
+    const { disk, pauses, timings, succession, isDamaged, isWarmingUp } = this.#deps;
     // These two come first, because the peers must learn that this node cannot write.
     if (disk.readOnlyReason !== undefined) return "fullDisk";
     if (disk.syncs.unfinishedSyncMs >= timings.slowSyncMs / 2) return "stalledDisk";
@@ -67,7 +67,8 @@ export class Handover {
     if (pauses.wasJustBlocked) return "blocked";
     if (disk.syncs.isSuspect) return "slowDisk";
     if (isWarmingUp()) return "buildingIndexes";
-    return pauses.isPausing ? "pausing" : undefined;
+    // A pause lasts longer for a node that is cut off and misses its end. That node might lose an election.
+    return pauses.isPausing || succession.hasOverduePeer ? "pausing" : undefined;
   }
 
   /** Why this node gives up all its leaderships, if it does. */

@@ -40,6 +40,7 @@ class Balancer {
       electionTimeoutMs: 1000,
       priorityOf,
       elections: { transfers() {} },
+      isOverdue: () => false,
     });
     this.#balancer = new LeaderBalancer(n1, SETTLE_MS, preference, priorityOf, this.succession);
   }

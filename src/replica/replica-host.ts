@@ -57,6 +57,8 @@ export interface HostTimings extends LogFlusherOptions {
   readonly electionTicks: number;
   /** A quiescent group considers its leader dead once the leader's node has been silent for this long. */
   readonly silentLeaderMs: number;
+  /** The connection to a peer is closed after this silence, unless a pause excuses it. */
+  readonly peerSilentMs: number;
   /** A request that waits longer than this is answered with an error. */
   readonly requestTimeoutMs: number;
   /** How often logs are compacted, members changed and leaders balanced. */
@@ -190,6 +192,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"
       electionTimeoutMs,
       priorityOf,
       elections: this.elections,
+      isOverdue: (node) => deps.network.unheardMs(node) > timings.peerSilentMs,
     });
     this.#balancer = new LeaderBalancer(
       self,

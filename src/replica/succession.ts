@@ -16,6 +16,8 @@ interface Dependencies {
   readonly electionTimeoutMs: number;
   readonly priorityOf: (node: NodeId) => number;
   readonly elections: Pick<ElectionLog, "transfers">;
+  /** Whether a peer has been silent for so long that only the excuse of a pause keeps its connection open. */
+  readonly isOverdue: (node: NodeId) => boolean;
 }
 
 /** The transfers of one group to one node, none of which has succeeded so far. */
@@ -35,6 +37,7 @@ export class Succession {
   readonly #candidacies = new Map<NodeId, Candidacy>();
   readonly #attempts = new Map<Replica, Map<NodeId, Attempts>>();
   #reaches: readonly NodeId[] = [];
+  #hasOverduePeer = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -48,6 +51,11 @@ export class Succession {
   /** Whether some connected peer cannot write. Without one, Raft itself deposes a leader that is cut off. */
   get hasPeerThatCannotWrite(): boolean {
     return this.#reaches.length < this.#connectedSinceMs.size;
+  }
+
+  /** Whether `reaches` may be wrong, because this node cannot tell a peer's long step from a lost link. */
+  get hasOverduePeer(): boolean {
+    return this.#hasOverduePeer;
   }
 
   connected(node: NodeId): void {
@@ -71,8 +79,9 @@ export class Succession {
     this.#attempts.delete(replica);
   }
 
-  /** Forgets the attempts that have succeeded. */
+  /** Looks for overdue peers, and forgets the attempts that have succeeded. */
   tick(): void {
+    this.#hasOverduePeer = this.#reaches.some(this.#deps.isOverdue);
     for (const [replica, attempts] of this.#attempts) {
       if (replica.leader !== undefined) attempts.delete(replica.leader);
       if (attempts.size === 0) this.#attempts.delete(replica);

@@ -177,6 +177,24 @@ test.each([
   },
 );
 
+test("a preferred voter that is cut off while the others pause gets no transfer after their pauses", async () => {
+  const cluster = await start(5, { replicas: 5 });
+  const { machines, network } = cluster;
+  const [n1, n2, ...others] = machines;
+  await cluster.restart(n2, 1);
+  await cluster.restart(n1, 2);
+  await cluster.until(() => cluster.leader() === n1);
+  for (const { components } of others) components!.host.time.pauses.expect(LARGE_BYTES + 1);
+  await cluster.pass(300);
+  network.setLinks(n1.name, others, "stalled");
+  await cluster.pass(2500);
+  cluster.replicaOn(n1)!.transferLeadership(nodeId("n2"));
+  await cluster.until(() => cluster.leader() === n2);
+  const term = cluster.term();
+  await cluster.pass(12_000);
+  expect([cluster.leader()?.name, cluster.term(), reasonOf(n1)]).toEqual(["n2", term, undefined]);
+});
+
 test("a distant node with a priority gets its leadership back while writes continue", async () => {
   const cluster = await start(3, {}, (network) => {
     for (const near of ["n2", "n3"])

@@ -38,6 +38,7 @@ import { FAST_LINKS, plentiful } from "./plentiful.ts";
 export const TIMINGS = {
   tickMs: 50,
   silentLeaderMs: 750,
+  peerSilentMs: 2000,
   requestTimeoutMs: 5000,
   maintenanceMs: 1000,
   diskFullRetryMs: 500,
@@ -206,6 +207,7 @@ export class Member {
         report: silent,
         probe: () => false,
         lagMs: () => 0,
+        unheardMs: () => 0,
         silentMs: (node) => {
           hosts.watched.add(node);
           return clock.nowMs() - (hosts.diedAtMs.get(node) ?? clock.nowMs());
