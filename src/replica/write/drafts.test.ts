@@ -60,7 +60,8 @@ test("a pending draft gives the entry that applying its writes will store", () =
   const pending = read((transaction) => transaction.get(KEY));
   apply();
   const { value, expiresAt, revision } = machine.data.get(SHARD, undefined, KEY)!;
-  expect(pending).toEqual({ value: new Uint8Array(value), expiresAt, revision, isCollection: true });
+  const { length } = value;
+  expect(pending).toEqual({ value: new Uint8Array(value), length, expiresAt, revision, isCollection: true });
 });
 
 test("the pending writes of an evicted draft stay visible", () => {
