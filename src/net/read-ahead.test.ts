@@ -130,11 +130,13 @@ test("a client whose second pop waits until it has read the first may exceed the
   // As if the socket had not taken the whole reply.
   using held = spyOn(BufferedConnection.prototype, "hasHandedOver").mockReturnValue(false);
   await admin.call("RPUSH", "q", "a", "b");
-  client.raw.write(`BLPOP q 0\r\nBLPOP q 0\r\n${ECHO.repeat(4)}`);
+  // Without PING, the two pops could share a request.
+  client.raw.write(`BLPOP q 0\r\nPING\r\nBLPOP q 0\r\n${ECHO.repeat(4)}`);
   await eventually("the node stops reading", async () => (await largestInput(admin)) > MIB);
   server.sweep();
   held.mockRestore();
   expect(await client.next()).toEndWith("a");
+  expect(await client.next()).toBe("+PONG");
   expect(await client.next()).toEndWith("b");
   await readReplies(client, 4);
 });
