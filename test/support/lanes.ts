@@ -10,13 +10,17 @@
  */
 import { join, relative } from "node:path";
 
-/** Long tests that wait for a timeout or for the detection of a silent node, or check that none occurs. */
+/**
+ * Long tests that wait for a timeout or for the detection of a silent node, or check that none occurs, and
+ * those that type the manual's commands, with their default timeouts.
+ */
 export const TIMING_LANE: readonly string[] = [
   "bench/network/transfers.slow.test.ts",
   "bench/overload/loads.slow.test.ts",
   "test/console/cluster.slow.test.ts",
   "test/console/demo.slow.test.ts",
   "test/deploy/deploy.slow.test.ts",
+  "test/e2e/checklist.slow.test.ts",
   "test/e2e/client-cache.slow.test.ts",
   "test/e2e/coordination.slow.test.ts",
   "test/e2e/demo-server.slow.test.ts",
