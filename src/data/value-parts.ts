@@ -2,6 +2,9 @@
 import type { Splice } from "../lib/splices.ts";
 import type { KeyEntry } from "./key-entry.ts";
 
+/** A chunk of a long value merges with its neighbors once it is shorter than this. */
+export const SMALL_CHUNK_BYTES = 4096;
+
 export function lengthOf(entry: Pick<KeyEntry, "value" | "length">): number {
   return entry.length ?? entry.value.length;
 }
@@ -13,9 +16,14 @@ export function partOf(entry: KeyEntry, start: number, end: number): Uint8Array 
   return start < last ? entry.part(start, last) : new Uint8Array(0);
 }
 
-/** The bytes that a splice replaces, or else the byte beside which it inserts. */
-export function splicedPartOf(entry: KeyEntry, { offset, length }: Omit<Splice, "value">): Uint8Array {
-  return partOf(entry, Math.max(0, Math.min(offset, lengthOf(entry) - 1)), offset + Math.max(1, length));
+/**
+ * The bytes that a replica reads to apply a splice: those that it replaces, or else the byte beside which it
+ * inserts. A splice that shortens the value may also merge its chunks with their neighbors.
+ */
+export function splicedPartOf(entry: KeyEntry, { offset, length, value }: Splice): Uint8Array {
+  const margin = value.length < length ? SMALL_CHUNK_BYTES : 0;
+  const start = Math.min(offset, lengthOf(entry) - 1) - margin;
+  return partOf(entry, Math.max(0, start), offset + Math.max(1, length) + margin);
 }
 
 /** The bytes that a lookup counts as work. See `Transaction.get` for `needsValue`. */

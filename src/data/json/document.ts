@@ -14,7 +14,8 @@ import { emptyHeader, encodeMetadata, STATE_OFFSET, typeOf } from "../collection
 import { wrongType } from "../errors.ts";
 import type { EventName } from "../events.ts";
 import { noteRead } from "../note-read.ts";
-import type { Transaction } from "../transaction.ts";
+import type { KeyEntry, Transaction } from "../transaction.ts";
+import { splicedPartOf } from "../value-parts.ts";
 import { coalesced, growthOf } from "./splices.ts";
 import { checkedSize, rootOf, type Value } from "./text.ts";
 
@@ -23,7 +24,7 @@ export interface Document {
   readonly root: Value;
   /** The deadline of the key in log time, or 0 for none. */
   readonly deadline: number;
-  readonly revision: number;
+  readonly entry: KeyEntry;
 }
 
 const HEADER = emptyHeader("json");
@@ -42,11 +43,7 @@ export function openDocument(transaction: Transaction, key: Uint8Array): Documen
   if (entry === undefined) return undefined;
   if (typeOf(entry) !== "json") throw wrongType();
   noteRead(transaction, key);
-  return {
-    root: rootOf(entry.value.subarray(STATE_OFFSET)),
-    deadline: entry.expiresAt,
-    revision: entry.revision,
-  };
+  return { root: rootOf(entry.value.subarray(STATE_OFFSET)), deadline: entry.expiresAt, entry };
 }
 
 /** Replaces whatever the key holds with a copy of `text`, which must be a result of `normalizeJson`. */
@@ -67,7 +64,7 @@ export function writeDocument(
 export function editDocument(
   transaction: Transaction,
   key: Uint8Array,
-  { root: { text }, revision }: Document,
+  { root: { text }, entry }: Document,
   splices: readonly Splice[],
   event: EventName,
 ): void {
@@ -79,6 +76,10 @@ export function editDocument(
     splices.length > splicesMax ? text.length / splicesMax : 0,
   );
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
+  const counted = entry.revision === transaction.revision ? text.length : 0;
+  // The text may come from a cache. Applying the splices reads the stored chunks, and must not meet damage.
+  if (entry.lacksValue)
+    for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
   // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the
   // text go first, because a restore from a backup checks the limit of a value after each splice.
   const logged: Splice[] = [];
@@ -90,7 +91,6 @@ export function editDocument(
     removed += Math.max(0, length - value.length);
   }
   for (const splice of shrinking) logged.push(splice);
-  const counted = revision === transaction.revision ? text.length : 0;
   transaction.work.chargeBytes(logged.length * size);
   transaction.editMetadata(key, logged.reverse(), Math.max(0, size - counted), event);
 }

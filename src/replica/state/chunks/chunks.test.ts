@@ -8,15 +8,24 @@ import { openQuietStore } from "../../../../test/support/storage/quiet-store.ts"
 import { workMeter } from "../../../../test/support/work-meters.ts";
 import { ShardHash } from "../../../cluster/damage/shard-hash.ts";
 import { emptyHeader, encodeMetadata, typeOf } from "../../../data/collection-header.ts";
+import { editDocument, openDocument, writeDocument } from "../../../data/json/document.ts";
+import { removing, replacing } from "../../../data/json/splices.ts";
 import type { KeyEntry } from "../../../data/transaction.ts";
 import { lengthOf, partOf } from "../../../data/value-parts.ts";
-import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
+import { bytesOfName, equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
 import type { DurableEngine, Snapshot } from "../../../storage/engine.ts";
 import { corrupt } from "../../../storage/storage-error.ts";
 import { GroupSpace } from "../../snapshot/group-space.ts";
 import { ApplyBuffer } from "../apply-buffer.ts";
-import { DATA_PREFIX_BYTES, EngineKeys, partsOf, SECTIONS } from "../engine-keys.ts";
+import {
+  chunkKeyOf,
+  DATA_PREFIX_BYTES,
+  directoryKeyOf,
+  EngineKeys,
+  partsOf,
+  SECTIONS,
+} from "../engine-keys.ts";
 import { KeyValueMachine } from "../key-value-machine.ts";
 import { chunksIn } from "./chunk-format.ts";
 
@@ -368,6 +377,32 @@ test("a leader refuses a splice of a damaged chunk, which it could not apply", (
   expect(response).toHaveProperty("error");
   apply();
   expect(lengthOf(machine.data.get(SHARD, undefined, ON_KEY.key)!)).toBe(100_000);
+});
+
+test.each([
+  ["its chunk", replacing(100_000, 100_001, bytesOfName("y")), 1],
+  ["the neighbor with which its chunk would merge", removing(65_600, 131_000), 2],
+])("a leader refuses an edit of a cached document if %s is damaged", (_name, splice, damaged) => {
+  const { run, apply, engine, machine } = laggingLeader();
+  const { key } = ON_KEY;
+  const edit = (each: Splice) =>
+    run((transaction) => editDocument(transaction, key, openDocument(transaction, key)!, [each], "json.set"));
+  const text = bytesOfName(`"${"x".repeat(10 * 65_536 - 5)}"`);
+  run((transaction) => writeDocument(transaction, key, text, 0, "json.set"));
+  apply();
+  edit(replacing(1, 2, bytesOfName("y")));
+  apply();
+  const before = nameOfBytes(machine.data.get(SHARD, undefined, key)!.value);
+  const directoryKey = directoryKeyOf(machine.data.engineKey(SHARD, undefined, key));
+  const { number } = chunksIn(engine.getEntry(directoryKey)!.value)[damaged]!;
+  const getEntry = engine.getEntry.bind(engine);
+  using _ = spyOn(engine, "getEntry").mockImplementation((read) => {
+    if (equalBytes(read, chunkKeyOf(directoryKey, number))) throw DAMAGE;
+    return getEntry(read);
+  });
+  expect(edit(splice)).toHaveProperty("error");
+  apply();
+  expect(nameOfBytes(machine.data.get(SHARD, undefined, key)!.value) === before).toBe(true);
 });
 
 test("samples for eviction begin at long values in proportion to their bytes", async () => {

@@ -10,6 +10,7 @@
  * stopped node handle the rows themselves.
  */
 import type { KeyEntry } from "../../../data/transaction.ts";
+import { SMALL_CHUNK_BYTES } from "../../../data/value-parts.ts";
 import { lengthAfterSplice, type Splice, spliceInPlace } from "../../../lib/splices.ts";
 import type { Engine, StoredEntry } from "../../../storage/engine.ts";
 import { unlessDamaged } from "../../../storage/storage-error.ts";
@@ -29,7 +30,7 @@ import { ChunkedEntry } from "./chunked-entry.ts";
 import { JoinedValue } from "./joined-value.ts";
 
 /** An edited chunk has up to twice this size, and so has the longest value that stays whole. */
-const DEFAULT_CHUNK_BYTES = 8 * 1024;
+const DEFAULT_CHUNK_BYTES = 2 * SMALL_CHUNK_BYTES;
 /** A put writes chunks of this many times that size, so that GET of 1 MiB has no chunks to join. */
 const PUT_FACTOR = 80;
 /** A splice cuts a long range into chunks of this many times that size, which are faster to read. */
@@ -215,6 +216,6 @@ function editedChunks(directory: Uint8Array, splice: Splice, growth: number, chu
   const chunks = chunksIn(directory, splice.offset, splice.offset + splice.length);
   const { start } = chunks[0]!;
   const { end } = chunks.at(-1)!;
-  const isTooSmall = growth < 0 && end - start + growth < chunkBytes / 2;
+  const isTooSmall = growth < 0 && end - start + growth < Math.min(chunkBytes / 2, SMALL_CHUNK_BYTES);
   return isTooSmall ? chunksIn(directory, start - 1, end + 1) : chunks;
 }
