@@ -140,7 +140,22 @@ function onesInBytes(bytes: Uint8Array): number {
   const { length } = bytes;
   let count = 0;
   let at = 0;
-  for (; at + 4 <= length; at += 4) count += onesIn(words.getInt32(at, true));
+  // Carry-save adders sum four words bit by bit (Harley and Seal), so only their carries need a count.
+  let ones = 0;
+  let twos = 0;
+  for (; at + 16 <= length; at += 16) {
+    const a = words.getInt32(at, true);
+    const b = words.getInt32(at + 4, true);
+    const c = words.getInt32(at + 8, true);
+    const d = words.getInt32(at + 12, true);
+    const firstCarry = (a & b) | (ones & (a ^ b));
+    ones ^= a ^ b;
+    const secondCarry = (c & d) | (ones & (c ^ d));
+    ones ^= c ^ d;
+    count += onesIn((firstCarry & secondCarry) | (twos & (firstCarry ^ secondCarry)));
+    twos ^= firstCarry ^ secondCarry;
+  }
+  count = 4 * count + 2 * onesIn(twos) + onesIn(ones);
   for (; at < length; at++) count += onesIn(bytes[at]!);
   return count;
 }
