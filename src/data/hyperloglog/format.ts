@@ -51,10 +51,8 @@ export function emptySketch(): Uint8Array {
   return Uint8Array.of(...MAGIC, SPARSE, ...new Uint8Array(11), ...encodeRun(0, REGISTERS));
 }
 
-/** A dense copy of a sketch, with the same cached cardinality. Throws `CorruptSketch`. */
-export function denseCopy(sketch: Uint8Array): Uint8Array {
-  const ranks = new Uint8Array(REGISTERS);
-  mergeRanks(ranks, sketch);
+/** A dense sketch with `ranks`, which has one byte per register, and the cached cardinality of `sketch`. */
+export function denseOf(ranks: Uint8Array, sketch: Uint8Array): Uint8Array {
   const dense = new Uint8Array(DENSE_BYTES);
   dense.set(sketch.subarray(0, HEADER_BYTES));
   dense[ENCODING_OFFSET] = DENSE;
@@ -79,9 +77,11 @@ export function mergeRanks(ranks: Uint8Array, sketch: Uint8Array): void {
   if (isDense(sketch)) {
     for (let at = HEADER_BYTES; at < DENSE_BYTES; at += 3) {
       const four = sketch[at]! | (sketch[at + 1]! << 8) | (sketch[at + 2]! << 16);
-      for (let shift = 0; shift < 24; shift += 6, register++) {
-        ranks[register] = Math.max(ranks[register]!, (four >> shift) & 63);
-      }
+      ranks[register] = higher(ranks[register]!, four & 63);
+      ranks[register + 1] = higher(ranks[register + 1]!, (four >> 6) & 63);
+      ranks[register + 2] = higher(ranks[register + 2]!, (four >> 12) & 63);
+      ranks[register + 3] = higher(ranks[register + 3]!, four >> 18);
+      register += 4;
     }
     return;
   }
@@ -89,10 +89,15 @@ export function mergeRanks(ranks: Uint8Array, sketch: Uint8Array): void {
     const rank = runRank(sketch[at]!);
     const end = register + runLength(sketch, at);
     if (end > REGISTERS) throw new CorruptSketch();
-    if (rank > 0) for (let i = register; i < end; i++) ranks[i] = Math.max(ranks[i]!, rank);
+    if (rank > 0) for (let i = register; i < end; i++) ranks[i] = higher(ranks[i]!, rank);
     register = end;
   }
   if (register !== REGISTERS) throw new CorruptSketch();
+}
+
+/** Unlike `Math.max`, it has no branch, which the processor would mispredict for random ranks. */
+function higher(a: number, b: number): number {
+  return a - ((a - b) & ((a - b) >> 31));
 }
 
 /** The number of registers with each rank. Throws `CorruptSketch`. */

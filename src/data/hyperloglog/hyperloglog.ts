@@ -10,7 +10,6 @@ import { estimate } from "./estimate.ts";
 import {
   CACHE_OFFSET,
   emptySketch,
-  histogramOf,
   isDense,
   isSketch,
   mergeRanks,
@@ -20,6 +19,7 @@ import {
   STALE,
   STALE_OFFSET,
 } from "./format.ts";
+import { estimateOf } from "./recent-estimates.ts";
 import { SketchEditor } from "./sketch-editor.ts";
 
 /** A key holds a string that is not a HyperLogLog. */
@@ -58,7 +58,7 @@ export function addElements(
 
 /** Estimates the number of distinct elements in the union of the keys. */
 export function countElements(transaction: Transaction, keys: readonly Uint8Array[]): bigint {
-  if (keys.length === 1) return countOf(getSketch(transaction, keys[0]!));
+  if (keys.length === 1) return countOf(keys[0]!, getSketch(transaction, keys[0]!));
   const ranks = new Uint8Array(REGISTERS);
   for (const key of keys) {
     const sketch = getSketch(transaction, key);
@@ -69,9 +69,9 @@ export function countElements(transaction: Transaction, keys: readonly Uint8Arra
   return estimate(histogram);
 }
 
-function countOf(sketch: Uint8Array | undefined): bigint {
+function countOf(key: Uint8Array, sketch: Uint8Array | undefined): bigint {
   if (sketch === undefined) return 0n;
-  if (sketch[STALE_OFFSET]! >= STALE) return estimate(histogramOf(sketch));
+  if (sketch[STALE_OFFSET]! >= STALE) return estimateOf(key, sketch);
   return new DataView(sketch.buffer, sketch.byteOffset).getBigInt64(CACHE_OFFSET, true);
 }
 
@@ -96,10 +96,7 @@ export function mergeSketches(transaction: Transaction, keys: readonly Uint8Arra
   }
   const target = getSketch(transaction, keys[0]!);
   const editor = new SketchEditor(target ?? emptySketch());
-  if (hasDense) editor.makeDense();
-  for (let register = 0; register < REGISTERS; register++) {
-    if (ranks[register]! > 0) editor.raise(register, ranks[register]!);
-  }
+  editor.raiseAll(ranks, hasDense);
   save(transaction, keys[0]!, editor, target === undefined);
 }
 
@@ -118,9 +115,9 @@ function rankOf(bits: number): number {
 
 function save(transaction: Transaction, key: Uint8Array, editor: SketchEditor, isNew: boolean): void {
   editor.markStale();
-  const { splices, bytes } = editor;
+  const { splices } = editor;
   if (isNew || splices === undefined)
-    transaction.put(key, bytes, transaction.get(key)?.expiresAt ?? 0, EVENT);
+    transaction.put(key, editor.bytes, transaction.get(key)?.expiresAt ?? 0, EVENT);
   // A merge that changes nothing still counts as a write, for WATCH and notifications.
   else if (splices.length === 0) transaction.splice(key, 0, 0, new Uint8Array(0), EVENT);
   else {

@@ -30,6 +30,30 @@ test("small splices reproduce each change except the conversion to dense, and th
   expect([ranks, rewrites]).toEqual([expected, 1]);
 });
 
+test("one editor gives the same bytes as a new editor for each change", () => {
+  const random = seededRandom(testSeed("one sketch editor"));
+  for (const [registers, count] of [
+    [40, 60],
+    [600, 900],
+    [REGISTERS, 2500],
+  ] as const) {
+    const raises = Array.from(
+      { length: count },
+      () => [random.below(registers), 1 + random.below(2)] as const,
+    );
+    for (const order of [raises, raises.toSorted(([a], [b]) => a - b)]) {
+      const editor = new SketchEditor(emptySketch());
+      let expected = emptySketch();
+      for (const [register, rank] of order) {
+        const fresh = new SketchEditor(expected);
+        expect(editor.raise(register, rank)).toBe(fresh.raise(register, rank));
+        expected = fresh.bytes;
+      }
+      expect(editor.bytes).toEqual(expected);
+    }
+  }
+});
+
 test("a rank that no sparse run can hold makes the sketch dense", () => {
   const editor = new SketchEditor(emptySketch());
   editor.raise(7, 32);
