@@ -1,11 +1,13 @@
 import { readUint, writeUint } from "../../lib/big-endian.ts";
-import { equalBytes } from "../../lib/bytes.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import type { Cursor } from "../tree/cursor.ts";
+import type { ByteSink } from "../tree/fields.ts";
 import type { Tree } from "../tree/tree.ts";
 
 const BLOCK_BYTES = 64;
 const KEY_BYTES = 5;
+/** A write changes the blocks of this many bytes in one pass over the tree. */
+const BATCH_BYTES = 4096 * BLOCK_BYTES;
 const ZEROS = new Uint8Array(BLOCK_BYTES);
 
 /**
@@ -37,22 +39,36 @@ export class SparseBits {
   /** Returns a copy of the bytes in [start, end). */
   read(start: number, end: number): Uint8Array {
     const bytes = new Uint8Array(end - start);
-    for (const cursor = this.#blocks(start, end); cursor.next(); )
-      copyOverlap(cursor.value(), offsetOf(cursor), bytes, start);
+    const sink = blockSink((offset, page, from) => copyBlock(page, from, bytes, offset - start));
+    for (const cursor = this.#blocks(start, end); cursor.writeLeaf(sink, 0, true); );
     return bytes;
   }
 
   /** Overwrites the bytes from the offset `start` on. */
   write(start: number, bytes: Uint8Array): void {
-    const tree = this.#tree;
-    for (let offset = start - (start % BLOCK_BYTES); offset < start + bytes.length; offset += BLOCK_BYTES) {
-      const key = keyAt(offset);
-      const before = tree.get(key) ?? ZEROS;
-      const block = before.slice();
-      copyOverlap(bytes, start, block, offset);
-      if (equalBytes(block, before)) continue;
-      if (equalBytes(block, ZEROS)) tree.delete(key);
-      else tree.set(key, block);
+    const end = start + bytes.length;
+    for (let first = start - (start % BLOCK_BYTES); first < end; first += BATCH_BYTES) {
+      const keys: Uint8Array[] = [];
+      for (let offset = first; offset < Math.min(end, first + BATCH_BYTES); offset += BLOCK_BYTES)
+        keys.push(keyAt(offset));
+      this.#tree.update({
+        keys,
+        isScattered: false,
+        change: (index, found) => {
+          const before = found?.value() ?? ZEROS;
+          const block = before.slice();
+          const at = first + index * BLOCK_BYTES - start;
+          copyBytes(
+            block,
+            Math.max(0, -at),
+            bytes,
+            Math.max(0, at),
+            Math.min(bytes.length, at + BLOCK_BYTES),
+          );
+          if (isSameBlock(block, before)) return undefined;
+          return isSameBlock(block, ZEROS) ? null : block;
+        },
+      });
     }
   }
 
@@ -70,9 +86,13 @@ export class SparseBits {
     if (!cursor.next()) return undefined;
     const first = Math.max(start, offsetOf(cursor));
     const limit = Math.min(end, first + bytesMax);
-    let reached: number;
-    do reached = offsetOf(cursor) + BLOCK_BYTES;
-    while (cursor.next() && offsetOf(cursor) < limit && offsetOf(cursor) - reached <= gapBytesMax);
+    let reached = offsetOf(cursor) + BLOCK_BYTES;
+    let hasEnded = false;
+    const sink = blockSink((offset) => {
+      hasEnded ||= offset >= limit || offset - reached > gapBytesMax;
+      if (!hasEnded) reached = offset + BLOCK_BYTES;
+    });
+    while (cursor.writeLeaf(sink, 0, true) && !hasEnded);
     return [first, Math.min(reached, limit)];
   }
 
@@ -93,13 +113,31 @@ function offsetOf(cursor: Cursor): number {
   return readUint(cursor.key(), 0, KEY_BYTES) * BLOCK_BYTES;
 }
 
+/** Decodes the keys and values that `Cursor.writeLeaf` writes. `take` borrows the block at `page[from]`. */
+function blockSink(take: (offset: number, page: Uint8Array, from: number) => void): ByteSink {
+  let isKey = false;
+  let offset = 0;
+  return {
+    bulk: (page, from) => {
+      isKey = !isKey;
+      if (isKey) offset = readUint(page, from, KEY_BYTES) * BLOCK_BYTES;
+      else take(offset, page, from);
+    },
+  };
+}
+
 function maskOf(bit: number): number {
   return 1 << (bit % 8);
 }
 
-/** Copies the bytes that two pieces of the array have in common. Each piece is given with its offset. */
-function copyOverlap(source: Uint8Array, sourceStart: number, target: Uint8Array, targetStart: number): void {
-  const start = Math.max(sourceStart, targetStart);
-  const end = Math.min(sourceStart + source.length, targetStart + target.length);
-  copyBytes(target, start - targetStart, source, start - sourceStart, end - sourceStart);
+/** Copies the block at `source[from]` to `target[at]`, as far as it lies within `target`. */
+function copyBlock(source: Uint8Array, from: number, target: Uint8Array, at: number): void {
+  const skipped = Math.max(0, -at);
+  copyBytes(target, at + skipped, source, from + skipped, from + Math.min(BLOCK_BYTES, target.length - at));
+}
+
+/** Blocks tend to differ early, so this is faster than a native comparison. */
+function isSameBlock(a: Uint8Array, b: Uint8Array): boolean {
+  for (let i = 0; i < BLOCK_BYTES; i++) if (a[i] !== b[i]) return false;
+  return true;
 }
