@@ -2,6 +2,7 @@ import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { type Elements, inBatches, lengthOf } from "./batches.ts";
 import { Collection } from "./collection.ts";
 import { COMPACT_FIELDS_MAX, FieldMap } from "./field-map.ts";
+import { HASH_BYTES } from "./hashed-keys.ts";
 import { parseInt64 } from "./integer.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Item } from "./tree/fields.ts";
@@ -11,6 +12,10 @@ import type { Work } from "./work-meter.ts";
 /** The state of a compact set that has only held integers. As in Redis, they are in numeric order. */
 const INTEGERS = Uint8Array.of(2);
 const MINUS = 0x2d;
+/** Collecting a member in memory costs about as much as this many of `OrderedLookups`. */
+const SEARCHES_PER_COPY = 8;
+
+type KeyTest = (key: Uint8Array) => boolean;
 
 /** A set is a map with empty values. See `Collection.open`. */
 export function openSet(transaction: Transaction, key: Uint8Array): FieldMap | undefined {
@@ -51,7 +56,11 @@ export type SetOperation = (
 export const intersect: SetOperation = function* (sets) {
   if (sets.includes(undefined)) return;
   const [smallest, ...others] = (sets as FieldMap[]).toSorted((a, b) => a.size - b.size);
-  for (const member of membersOf(smallest)) yield others.every((set) => set.has(member)) ? member : undefined;
+  const tests = others.map((other) => testOf(smallest!, other));
+  for (const cursor = smallest!.range(); cursor.next(); ) {
+    const key = cursor.key();
+    yield tests.every((has) => has(key)) ? memberOf(smallest!, key) : undefined;
+  }
 };
 
 export const unite: SetOperation = function* (sets) {
@@ -66,14 +75,29 @@ export const unite: SetOperation = function* (sets) {
 export const subtract: SetOperation = function* ([first, ...others]) {
   if (first === undefined) return;
   const removed = new Set<string>();
-  const searched: FieldMap[] = [];
+  const tests: KeyTest[] = [];
   for (const set of others) {
-    if (set !== undefined && set.size > first.size) searched.push(set);
+    const searchesPerCopy = first.isCompact || set?.isCompact ? 1 : SEARCHES_PER_COPY;
+    if (set !== undefined && set.size * searchesPerCopy > first.size) tests.push(testOf(first, set));
     else for (const member of membersOf(set)) yield void removed.add(nameOfBytes(member));
   }
-  for (const member of membersOf(first))
-    yield removed.has(nameOfBytes(member)) || searched.some((set) => set.has(member)) ? undefined : member;
+  if (removed.size > 0) tests.unshift((key) => removed.has(nameOfBytes(memberOf(first, key))));
+  for (const cursor = first.range(); cursor.next(); ) {
+    const key = cursor.key();
+    yield tests.some((has) => has(key)) ? undefined : memberOf(first, key);
+  }
 };
+
+/** Tests whether `other` has the members of `source`. It takes the keys of the source's tree, in order. */
+function testOf(source: FieldMap, other: FieldMap): KeyTest {
+  if (source.isCompact || other.isCompact) return (key) => other.has(memberOf(source, key));
+  const lookups = other.collection.tree.lookups(other.size / source.size);
+  return (key) => lookups.find(key) !== undefined;
+}
+
+function memberOf(set: FieldMap, key: Uint8Array): Uint8Array {
+  return set.isCompact ? key : key.slice(HASH_BYTES);
+}
 
 function* membersOf(set: FieldMap | undefined): Generator<Uint8Array, void> {
   if (set === undefined) return;

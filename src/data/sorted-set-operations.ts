@@ -10,7 +10,7 @@ import { DataError } from "./errors.ts";
 import type { FieldMap } from "./field-map.ts";
 import { HASH_BYTES, hashedKey } from "./hashed-keys.ts";
 import { openSet } from "./set.ts";
-import { openSortedSet, type ScoredMember, SortedSet, scoreAt } from "./sorted-set.ts";
+import { openSortedSet, SCORES, type ScoredMember, SortedSet, scoreAt } from "./sorted-set.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Work } from "./work-meter.ts";
 
@@ -73,16 +73,16 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
     if (!firstIndexes.has(members)) firstIndexes.set(members, i);
   const firstOf = others.map(({ members }) => firstIndexes.get(members)!);
   const scores: (number | undefined)[] = [];
+  const lookups = others.map((other) => scoresIn(other, sizeOf(smallest!)));
   for (const item of hashedItems(smallest!)) {
-    const member = item.key.slice(HASH_BYTES);
     let total: number | undefined = zeroIfNaN(weigh(smallest!, item.score));
     for (let i = 0; i < others.length && total !== undefined; i++) {
-      const score = firstOf[i] === i ? scoreIn(others[i]!, member) : scores[firstOf[i]!];
+      const score = firstOf[i] === i ? lookups[i]!(item.key) : scores[firstOf[i]!];
       scores[i] = score;
       total = score === undefined ? undefined : aggregate(total, weigh(others[i]!, score));
       yield;
     }
-    yield total === undefined ? undefined : { member, score: total };
+    yield total === undefined ? undefined : { member: item.key.slice(HASH_BYTES), score: total };
   }
 };
 
@@ -93,12 +93,16 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
  */
 export const subtractScored: ScoredOperation = function* (operands, _aggregate, work) {
   const size = sizeOf(operands[0]!);
-  const searched = operands.filter((operand) => sizeOf(operand) > size);
+  const searched = operands
+    .filter((operand) => sizeOf(operand) > size)
+    .map((operand) => scoresIn(operand, size));
   const merged = operands.filter((operand) => sizeOf(operand) <= size);
   for (const entry of merge(merged, work, (_, index, score) => (index === 0 ? score : Number.NaN))) {
     let isKept = entry !== undefined && !Number.isNaN(entry.score);
+    let key: Uint8Array | undefined;
     for (let i = 0; i < searched.length && isKept; i++) {
-      isKept = scoreIn(searched[i]!, entry!.member) === undefined;
+      key ??= hashedKey(entry!.member);
+      isKept = searched[i]!(key) === undefined;
       yield;
     }
     yield isKept ? entry : undefined;
@@ -184,9 +188,16 @@ function* hashedItems({ members }: Operand): Generator<HashedItem, void> {
   for (const key of keys.sort(compareBytes)) yield { key, score: 1 };
 }
 
-function scoreIn({ members }: Operand, member: Uint8Array): number | undefined {
-  if (members instanceof SortedSet) return members.scoreOf(member);
-  return members?.has(member) ? 1 : undefined;
+/** Looks up the scores of about `count` members. It takes their hashed keys, in ascending order. */
+function scoresIn({ members }: Operand, count: number): (key: Uint8Array) => number | undefined {
+  if (members === undefined) return () => undefined;
+  const hasScores = members instanceof SortedSet;
+  if (!hasScores && members.isCompact) return (key) => (members.has(key.slice(HASH_BYTES)) ? 1 : undefined);
+  const lookups = members.collection.tree.lookups(members.size / count);
+  return (key) => {
+    const item = lookups.find(key);
+    return item && (hasScores ? SCORES.decode(item.value()) : 1);
+  };
 }
 
 function sizeOf({ members }: Operand): number {

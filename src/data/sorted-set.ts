@@ -53,7 +53,7 @@ const ORDERED_SCAN_MEMBERS_MAX = 128;
 const PASS_BYTES_PER_SEARCH = 2048;
 /** Up to this many members are always searched for. */
 const SEARCHES_MAX = 32;
-const SCORES: NumberFormat = {
+export const SCORES: NumberFormat = {
   numberBytes: 8,
   decode: (value) => decodeScore(value, 0),
   indexKey: orderedKey,
