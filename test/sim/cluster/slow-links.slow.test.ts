@@ -80,3 +80,18 @@ describe.each([20, 100])("at 40 ms and %d Mbit/s", (rate) => {
     expectEfficient(await cluster.measure([n1, n2], read), 2 * bytes, 1);
   });
 });
+
+test("at 4 Mbit/s, a part of a snapshot that takes seconds crosses the link once", async () => {
+  // A longer value would be stored in several chunks, and sent in shorter parts.
+  const bytes = 1.25 * MB;
+  const cluster = await DistantCluster.start(SEED, 4, false);
+  const [n1, n2, , n4] = cluster.machines;
+  await cluster.fill(4, bytes, 1);
+  await cluster.pass(3000);
+  expect(n1.describe(shardId(0), 0)!.firstIndex).toBeGreaterThan(1);
+  n4.install();
+  await cluster.clock.until(() => n4.describe(shardId(0), 0) !== undefined);
+  const measured = await cluster.measure([n1, n2], () => cluster.catchUp(n4));
+  expect(measured.problems).toEqual([]);
+  expect(measured.bytes / (4 * bytes)).toBeWithin(1, 1.3);
+});

@@ -637,7 +637,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "split-request-expires-by-a-disputed-clock": "far ahead",
   },
   "test/sim/cluster/slow-links.slow.test.ts": {
-    "queued-snapshot-part-is-sent-again": "20 Mbit/s a node joins, and gets a snapshot with 2 values",
+    "queued-snapshot-part-is-sent-again": "a part of a snapshot that takes seconds",
     "queued-record-is-sent-again": "20 Mbit/s a leaderless write of 8 MB",
     "heartbeat-waits-behind-the-kernels-buffer": "20 Mbit/s a write of 8 MB",
   },
