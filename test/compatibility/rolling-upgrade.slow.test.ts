@@ -268,6 +268,9 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
       );
       await untilLedBy(cluster, 3);
       expect(cluster.linesOf(nodes - 1).join("\n")).toContain("installed a snapshot");
+      // Today's node must store long strings in a layout that the next node can read.
+      await client.command(["SET", `long:${nodes}`, "x".repeat(100_000)]);
+      await client.command(["SETRANGE", `long:${nodes}`, 50_000, "edited"]);
     }
     await checkClusterData(client);
     await expectEqualReplicas(cluster);
