@@ -7,7 +7,7 @@ const VERY_SLOW_RATIO = 30;
 const GROWTH_MAX = 2;
 const LEGEND = "Times are microseconds of the main thread per request. Lower ratios are better.";
 
-export function commandsReport(timings: readonly Timing[]): string {
+export function commandsReport(timings: readonly Timing[], peer: string): string {
   const sides = timings.some(({ micros }) => "baseline" in micros) ? ["ours", "baseline"] : ["ours"];
   const sorted = timings
     .filter(({ failure }) => failure === undefined)
@@ -15,7 +15,7 @@ export function commandsReport(timings: readonly Timing[]): string {
   const besideRedis = sorted.filter(({ beside }) => beside === undefined);
   const tables = [...Map.groupBy(sorted, ({ beside }) => beside)]
     .sort(([a = "~"], [b = "~"]) => (a < b ? -1 : 1))
-    .map(([beside = "Redis", rows]) =>
+    .map(([beside = peer, rows]) =>
       tableOf(
         [`beside ${beside}`, "theirs", ...sides.flatMap((side) => [side, "ratio"])],
         rows.map((row) => [
@@ -26,7 +26,7 @@ export function commandsReport(timings: readonly Timing[]): string {
       ),
     );
   const growing = growingRows(besideRedis, "ours");
-  const summaries = sides.map((side) => summaryOf(besideRedis, side));
+  const summaries = sides.map((side) => summaryOf(besideRedis, side, peer));
   const head = [
     "all rows",
     "rows",
@@ -44,11 +44,11 @@ export function commandsReport(timings: readonly Timing[]): string {
   ].join("\n\n");
 }
 
-function summaryOf(rows: readonly Timing[], side: string): Cell[] {
+function summaryOf(rows: readonly Timing[], side: string, peer: string): Cell[] {
   const ratios = rows.map((row) => ratioOf(row, side));
   const above = (limit: number): number => ratios.filter((ratio) => ratio > limit).length;
   return [
-    `${side} beside Redis`,
+    `${side} beside ${peer}`,
     rows.length,
     median(ratios),
     `${formatNumber((100 * above(SLOW_RATIO)) / rows.length)} (${above(SLOW_RATIO)})`,

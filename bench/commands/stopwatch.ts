@@ -3,7 +3,6 @@ import type { Effort } from "../harness/harness.ts";
 import { tell } from "../harness/output.ts";
 import { median } from "../harness/statistics.ts";
 import { orderOfTurns } from "../harness/turns.ts";
-import { restingMicrosOf } from "../harness/usage.ts";
 import type { Load, Row } from "./group.ts";
 
 export interface Timing {
@@ -13,6 +12,8 @@ export interface Timing {
   readonly micros: Readonly<Record<string, number>>;
   readonly failure?: string | undefined;
 }
+
+type CpuClock = (process: Load["process"]) => number;
 
 /** A row above this ratio is slow. */
 export const SLOW_RATIO = 10;
@@ -25,10 +26,12 @@ const PEER_SHARE = 0.5;
 
 export class Stopwatch {
   readonly #effort: Effort;
+  readonly #microsOf: CpuClock;
   #warmedRows = 0;
 
-  constructor(effort: Effort) {
+  constructor(effort: Effort, microsOf: CpuClock) {
     this.#effort = effort;
+    this.#microsOf = microsOf;
   }
 
   /** All rows warm up before the first is timed, which gives the compiler's threads time to finish. */
@@ -66,8 +69,8 @@ export class Stopwatch {
 
   async #warmUp({ loads, peer, beside }: Row, factor: number): Promise<void> {
     const seconds = factor * this.#effort.warmup;
-    for (const load of Object.values(loads)) await runFor(load, seconds);
-    if (beside !== undefined) await runFor(peer, PEER_SHARE * seconds);
+    for (const load of Object.values(loads)) await runFor(load, seconds, this.#microsOf);
+    if (beside !== undefined) await runFor(peer, PEER_SHARE * seconds, this.#microsOf);
   }
 
   async #time({ loads, peer }: Row): Promise<Timing["micros"]> {
@@ -79,16 +82,16 @@ export class Stopwatch {
     }));
     for (let round = 0; round < rounds; round++)
       for (const { load, turns } of orderOfTurns(sides, round))
-        turns.push(await runFor(load, load === peer ? PEER_SHARE * scale : scale));
+        turns.push(await runFor(load, load === peer ? PEER_SHARE * scale : scale, this.#microsOf));
     return Object.fromEntries(sides.map(({ name, turns }) => [name, median(turns)]));
   }
 }
 
 /** Sends batches for `seconds`, and at least one. Returns the CPU time of their timed phases per request. */
-async function runFor(load: Load, seconds: number): Promise<number> {
+async function runFor(load: Load, seconds: number, microsOf: CpuClock): Promise<number> {
   let [micros, requests, isTiming] = [0, 0, false];
   const setTiming = (isTimed: boolean): void => {
-    if (isTimed !== isTiming) micros += (isTimed ? -1 : 1) * restingMicrosOf(load.process);
+    if (isTimed !== isTiming) micros += (isTimed ? -1 : 1) * microsOf(load.process);
     isTiming = isTimed;
   };
   const endMs = performance.now() + seconds * 1000;

@@ -18,7 +18,7 @@ export const STRING_FAMILIES: readonly Family[] = [
       GETRANGE <a> 50 59
       SET <a> <value> EX 100000
       SET <a> <value> KEEPTTL GET
-      SETRANGE <a> <half> <n>
+      (SET <to> <value>); SETRANGE <to> <half> <n>
       EXPIRE <a> <n>
       PERSIST <a>; (EXPIRE <a> <n>)
       GETEX <a> EX <n>
@@ -31,6 +31,19 @@ export const STRING_FAMILIES: readonly Family[] = [
       GET <a>
       SET <a> <value> EX 100000
       EXPIRE <a> <n>`,
+  },
+  {
+    name: "edited string",
+    sizes: SIZES,
+    // The first edits of a long string cut its chunks.
+    fill: `
+      SET <a> <value>
+      SETRANGE <a> <half> first
+      SETRANGE <a> <half> second`,
+    pipelined: `
+      SETRANGE <a> <half> <n>
+      GETRANGE <a> <half> <half>
+      GET <a>`,
   },
   {
     name: "short strings",
