@@ -7,7 +7,6 @@
 export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
   "": [
     "reluctant-voter-is-no-successor",
-    "leadership-goes-to-a-voter-that-is-cut-off",
     "full-disk-prolongs-a-pause",
     "pause-excuses-a-former-leader",
   ],

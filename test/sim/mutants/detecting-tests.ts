@@ -641,6 +641,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "queued-record-is-sent-again": "20 Mbit/s a leaderless write of 8 MB",
     "heartbeat-waits-behind-the-kernels-buffer": "20 Mbit/s a write of 8 MB",
   },
+  "test/sim/cluster/successors.slow.test.ts": {
+    "leadership-goes-to-a-voter-that-is-cut-off": "a partial cut among five voters with priorities 2 and 1",
+  },
   "test/sim/cluster/splits.slow.test.ts": {
     "split-forgets-dependents": "the child deletes the keys that got their deadline in the parent",
     "child-uses-bank-0": "the child of a parent that was installed from a snapshot finds its",
