@@ -5,11 +5,7 @@
  * here. The exception is the entry without flags, which stands for the general random runs.
  */
 export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
-  "": [
-    "reluctant-voter-is-no-successor",
-    "full-disk-prolongs-a-pause",
-    "pause-excuses-a-former-leader",
-  ],
+  "": ["reluctant-voter-is-no-successor", "full-disk-prolongs-a-pause", "pause-excuses-a-former-leader"],
   "--scenario gates --nodes 1 --clients 60": [
     "oldest-read-waits-for-the-window",
     "reply-queue-never-shrinks",
