@@ -11,6 +11,8 @@ export class EditedEntry implements KeyEntry {
   expiresAt: number;
   revision: number;
   readonly isCollection: boolean;
+  /** Set for the copy of a value that is stored in chunks. */
+  storedPart?: NonNullable<KeyEntry["storedPart"]>;
   /** The value, followed by spare room for it to grow. */
   #buffer: Uint8Array;
   #length: number;

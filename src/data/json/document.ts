@@ -22,8 +22,6 @@ import { checkedSize, rootOf, type Value } from "./text.ts";
 export interface Document {
   /** Its text is borrowed until the next call of a method of the transaction. */
   readonly root: Value;
-  /** The deadline of the key in log time, or 0 for none. */
-  readonly deadline: number;
   readonly entry: KeyEntry;
 }
 
@@ -43,7 +41,7 @@ export function openDocument(transaction: Transaction, key: Uint8Array): Documen
   if (entry === undefined) return undefined;
   if (typeOf(entry) !== "json") throw wrongType();
   noteRead(transaction, key);
-  return { root: rootOf(entry.value.subarray(STATE_OFFSET)), deadline: entry.expiresAt, entry };
+  return { root: rootOf(entry.value.subarray(STATE_OFFSET)), entry };
 }
 
 /** Replaces whatever the key holds with a copy of `text`, which must be a result of `normalizeJson`. */
@@ -78,8 +76,7 @@ export function editDocument(
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
   const counted = entry.revision === transaction.revision ? text.length : 0;
   // The text may come from a cache. Applying the splices reads the stored chunks, and must not meet damage.
-  if (entry.lacksValue)
-    for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
+  for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
   // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the
   // text go first, because a restore from a backup checks the limit of a value after each splice.
   const logged: Splice[] = [];

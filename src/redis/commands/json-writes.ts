@@ -117,7 +117,7 @@ function set(transaction: Transaction, args: Arguments, reply: Reply): void {
   const text = normalizeJson(args[3]!, work, transaction.limits);
   let isSet = condition !== (document === undefined ? "XX" : "NX");
   if (path.segments.length === 0) {
-    if (isSet) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.set");
+    if (isSet) writeDocument(transaction, key, text, document?.entry.expiresAt ?? 0, "json.set");
   } else if (document !== undefined) {
     const splices = assign(placesOf(document.root, path, condition, work), text, work);
     editDocument(transaction, key, document, splices, "json.set");
@@ -183,7 +183,8 @@ function setMany(transaction: Transaction, args: Arguments, reply: Reply): void 
   }
   for (const { key, text, splices } of assignments) {
     const document = openDocument(transaction, key);
-    if (splices === undefined) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.mset");
+    if (splices === undefined)
+      writeDocument(transaction, key, text, document?.entry.expiresAt ?? 0, "json.mset");
     else editDocument(transaction, key, document!, splices, "json.mset");
   }
   reply.simple("OK");

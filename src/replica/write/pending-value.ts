@@ -2,7 +2,7 @@ import type { Edit } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
-import { lengthOf } from "../../data/value-parts.ts";
+import { lengthOf, storedPartOf } from "../../data/value-parts.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import { PatchedEntry, type PendingEdit } from "./patched-entry.ts";
 
@@ -10,6 +10,13 @@ import { PatchedEntry, type PendingEdit } from "./patched-entry.ts";
 const MOVED_BYTES_PER_US = 16 * 1024;
 /** Looking at a pending edit takes about as long as copying this many bytes. */
 const PATCH_BYTES = 32;
+
+/** What the reads of an overlay have cost. */
+export interface ReadCosts {
+  readonly charge: Charge | undefined;
+  /** The total length of the copies of chunked values. Their edits have counted only the touched chunks. */
+  copiedBytes: number;
+}
 
 /**
  * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
@@ -20,6 +27,8 @@ export class PendingValue {
   #edits: PendingEdit[] = [];
   /** The cost of the patches since an entry was last applied. Once a copy would cost less, one is made. */
   #patchedBytes = 0;
+  /** Set if `#entry` is the copy of a chunked value: the pending edits that the copy includes. */
+  #copiedEdits: PendingEdit[] | undefined;
 
   constructor(entry?: KeyEntry) {
     this.#entry = entry;
@@ -33,22 +42,36 @@ export class PendingValue {
    * The result is borrowed until the next read. After a rollback, a read repeats all pending edits of the
    * value, so it charges each edit.
    */
-  read(buffers: BufferPool, readApplied: () => KeyEntry, charge?: Charge): KeyEntry {
+  read(buffers: BufferPool, readApplied: () => KeyEntry, costs?: ReadCosts): KeyEntry {
     const before = this.#entry ?? readApplied();
-    if (this.#edits.length === 0) return before;
-    if (!before.lacksValue) return this.#applyEdits(before, buffers, charge);
+    if (this.#edits.length === 0 && this.#copiedEdits === undefined) return before;
+    if (!before.lacksValue) return this.#applyEdits(before, buffers, readApplied, costs);
     this.#patchedBytes += this.#edits.length * PATCH_BYTES;
-    const readWhole = (): KeyEntry => this.#applyEdits(this.#entry ?? before, buffers, charge);
+    const readWhole = (): KeyEntry => this.#applyEdits(this.#entry ?? before, buffers, readApplied, costs);
     const isCheaper = this.#patchedBytes < lengthOf(before);
     return (isCheaper && PatchedEntry.of(before, this.#edits, readWhole)) || readWhole();
   }
 
-  #applyEdits(before: KeyEntry, buffers: BufferPool, charge: Charge | undefined): KeyEntry {
+  #applyEdits(
+    before: KeyEntry,
+    buffers: BufferPool,
+    readApplied: () => KeyEntry,
+    costs?: ReadCosts,
+  ): KeyEntry {
     const entry = before instanceof EditedEntry ? before : new EditedEntry(before, buffers);
-    for (const { edit, revision } of this.#edits) {
-      entry.apply(edit, revision);
-      charge?.(entry.length / MOVED_BYTES_PER_US);
+    if (before.lacksValue) {
+      this.#copiedEdits = [];
+      if (costs !== undefined) costs.copiedBytes += entry.length;
     }
+    const copied = this.#copiedEdits;
+    for (const pending of this.#edits) {
+      entry.apply(pending.edit, pending.revision);
+      copied?.push(pending);
+      costs?.charge?.(entry.length / MOVED_BYTES_PER_US);
+    }
+    if (copied !== undefined)
+      entry.storedPart = (start, end) =>
+        storedPartOf(readApplied(), offsetBefore(copied, start), offsetBefore(copied, end));
     this.#edits = [];
     this.#entry = entry;
     return entry;
@@ -56,10 +79,25 @@ export class PendingValue {
 
   /** Forgets the writes up to the revision `applied`. Returns whether none is left. */
   discard(applied: number): boolean {
-    if (this.#entry !== undefined && this.#entry.revision > applied) return false;
+    if (this.#entry !== undefined && this.#entry.revision > applied) {
+      this.#copiedEdits &&= this.#copiedEdits.filter(({ revision }) => revision > applied);
+      return false;
+    }
     this.#entry = undefined;
+    this.#copiedEdits = undefined;
     this.#patchedBytes = 0;
     this.#edits = this.#edits.filter(({ revision }) => revision > applied);
     return this.#edits.length === 0;
   }
+}
+
+/** Where a byte was before the edits. One that they have inserted counts as being at the insertion. */
+function offsetBefore(edits: readonly PendingEdit[], offset: number): number {
+  return edits.reduceRight(
+    (at, { edit }) =>
+      edit.kind !== "splice" || at <= edit.offset
+        ? at
+        : Math.max(edit.offset, at - edit.value.length + edit.length),
+    offset,
+  );
 }

@@ -31,6 +31,7 @@ export class TransactionWrites {
   #policy = UNRESTRICTED;
   #revision = 0;
   #newIds = 0;
+  #copiedBytesBefore = 0;
   /** The positions in the overlay of the transaction's first mutation and of its savepoint. */
   #start = 0;
   #savepoint = 0;
@@ -62,6 +63,11 @@ export class TransactionWrites {
     return this.#revision + Math.max(0, this.#newIds - 1);
   }
 
+  /** The size of the values and pages that the transaction has edited, or has made the overlay copy. */
+  get heldBytes(): number {
+    return this.sizes.editedBytes + this.#overlay.copiedBytes - this.#copiedBytesBefore;
+  }
+
   get lacksRoom(): boolean {
     // In a full keyspace, the writes so far may have freed space, which shows only once they are applied.
     const mayHaveFreed = this.#policy.onRefusal !== undefined && this.#overlay.mutations.length > this.#start;
@@ -76,6 +82,7 @@ export class TransactionWrites {
   begin(revision: number, policy: WritePolicy): void {
     this.#revision = revision;
     this.#policy = policy;
+    this.#copiedBytesBefore = this.#overlay.copiedBytes;
     this.#newIds = 0;
     this.savepoint();
     this.#start = this.#savepoint;

@@ -31,9 +31,13 @@ export class ChunkedEntry implements KeyEntry {
   }
 
   part(start: number, end: number): Uint8Array {
-    if (end - start === this.length) return this.value;
+    return end - start === this.length ? this.value : this.storedPart(start, end);
+  }
+
+  storedPart(start: number, end: number): Uint8Array {
     // The lookups end the loan of the value's bytes.
     this.#value = undefined;
-    return this.#reader.read(start, end);
+    const first = Math.min(start, this.length - 1);
+    return this.#reader.read(first, Math.min(Math.max(first + 1, end), this.length));
   }
 }

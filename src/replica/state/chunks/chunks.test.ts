@@ -1,4 +1,4 @@
-import { afterEach, expect, spyOn, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import { keyspaceId, shardId } from "../../../../protocol/ids.ts";
 import type { Mutation, Splice } from "../../../../protocol/log/mutations.ts";
 import { problemOfChunks } from "../../../../test/sim/checks/stored-chunks.ts";
@@ -10,13 +10,14 @@ import { ShardHash } from "../../../cluster/damage/shard-hash.ts";
 import { emptyHeader, encodeMetadata, typeOf } from "../../../data/collection-header.ts";
 import { editDocument, openDocument, writeDocument } from "../../../data/json/document.ts";
 import { removing, replacing } from "../../../data/json/splices.ts";
-import type { KeyEntry } from "../../../data/transaction.ts";
+import type { KeyEntry, Transaction } from "../../../data/transaction.ts";
 import { lengthOf, partOf } from "../../../data/value-parts.ts";
 import { bytesOfName, equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
 import type { DurableEngine, Snapshot } from "../../../storage/engine.ts";
 import { corrupt } from "../../../storage/storage-error.ts";
 import { GroupSpace } from "../../snapshot/group-space.ts";
+import { FULL_EDITED_BYTES } from "../../write/write-sizes.ts";
 import { ApplyBuffer } from "../apply-buffer.ts";
 import {
   chunkKeyOf,
@@ -379,30 +380,87 @@ test("a leader refuses a splice of a damaged chunk, which it could not apply", (
   expect(lengthOf(machine.data.get(SHARD, undefined, ON_KEY.key)!)).toBe(100_000);
 });
 
-test.each([
-  ["its chunk", replacing(100_000, 100_001, bytesOfName("y")), 1],
-  ["the neighbor with which its chunk would merge", removing(65_600, 131_000), 2],
-])("a leader refuses an edit of a cached document if %s is damaged", (_name, splice, damaged) => {
-  const { run, apply, engine, machine } = laggingLeader();
+/** A leader with a document in ten chunks of 64 KiB, whose text is cached. */
+function documentLeader() {
+  const leader = laggingLeader();
+  const { run, apply, engine, machine } = leader;
   const { key } = ON_KEY;
   const edit = (each: Splice) =>
     run((transaction) => editDocument(transaction, key, openDocument(transaction, key)!, [each], "json.set"));
   const text = bytesOfName(`"${"x".repeat(10 * 65_536 - 5)}"`);
   run((transaction) => writeDocument(transaction, key, text, 0, "json.set"));
   apply();
-  edit(replacing(1, 2, bytesOfName("y")));
+  edit(overwriting(1));
   apply();
-  const before = nameOfBytes(machine.data.get(SHARD, undefined, key)!.value);
+  machine.data.get(SHARD, undefined, key)!.value;
   const directoryKey = directoryKeyOf(machine.data.engineKey(SHARD, undefined, key));
-  const { number } = chunksIn(engine.getEntry(directoryKey)!.value)[damaged]!;
-  const getEntry = engine.getEntry.bind(engine);
-  using _ = spyOn(engine, "getEntry").mockImplementation((read) => {
-    if (equalBytes(read, chunkKeyOf(directoryKey, number))) throw DAMAGE;
-    return getEntry(read);
-  });
+  const damage = (chunk: number) => {
+    const { number } = chunksIn(engine.getEntry(directoryKey)!.value)[chunk]!;
+    const getEntry = engine.getEntry.bind(engine);
+    return spyOn(engine, "getEntry").mockImplementation((read) => {
+      if (equalBytes(read, chunkKeyOf(directoryKey, number))) throw DAMAGE;
+      return getEntry(read);
+    });
+  };
+  return { ...leader, edit, damage };
+}
+
+function overwriting(offset: number): Splice {
+  return replacing(offset, offset + 1, bytesOfName("y"));
+}
+
+const INSERTION = replacing(5, 5, bytesOfName("y".repeat(200_000)));
+
+test.each([
+  ["its chunk", [], overwriting(100_000), 1],
+  ["the neighbor with which its chunk would merge", [], removing(65_600, 131_000), 2],
+  ["one of all chunks", [], removing(1, 10 * 65_536 - 4), 5],
+  ["its chunk, behind pending edits,", [overwriting(5), overwriting(6)], overwriting(350_000), 5],
+  ["the chunk that a pending insertion has moved", [INSERTION], overwriting(550_000), 5],
+  ["the chunk that a pending removal has moved", [removing(5, 200_005)], overwriting(150_000), 5],
+])("a leader refuses an edit of a cached document if %s is damaged", (_name, pending, splice, damaged) => {
+  const { edit, apply, damage } = documentLeader();
+  using _ = damage(damaged);
+  for (const each of pending) expect(edit(each)).not.toHaveProperty("error");
   expect(edit(splice)).toHaveProperty("error");
-  apply();
-  expect(nameOfBytes(machine.data.get(SHARD, undefined, key)!.value) === before).toBe(true);
+  expect(apply).not.toThrow();
+});
+
+test("an edit reads no chunk that a pending insertion has moved away", () => {
+  const { edit, apply, damage } = documentLeader();
+  using _ = damage(5);
+  for (const each of [INSERTION, overwriting(350_000)]) expect(edit(each)).not.toHaveProperty("error");
+  expect(apply).not.toThrow();
+});
+
+describe("a leader that reads long strings behind pending edits", () => {
+  const KEYS = [..."abcd"].map(bytesOfName);
+  const LENGTH = FULL_EDITED_BYTES / KEYS.length;
+  const readBehind = (edit: (transaction: Transaction, key: Uint8Array) => void) => {
+    const { run, apply, executor } = laggingLeader();
+    for (const key of KEYS) run((transaction) => transaction.put(key, new Uint8Array(LENGTH), 0, "set"));
+    apply();
+    for (const key of KEYS) run((transaction) => edit(transaction, key));
+    const before = executor.pendingBytes;
+    let isFull: boolean | undefined;
+    run((transaction) => {
+      for (const key of KEYS) expect(transaction.get(key)!.value).toHaveLength(LENGTH);
+      isFull = transaction.isFull;
+    });
+    return { isFull, bytes: executor.pendingBytes - before };
+  };
+
+  test("counts its copies as pending memory", () => {
+    const { isFull, bytes } = readBehind((each, key) => each.splice(key, 0, 1, Uint8Array.of(1), "setbit"));
+    expect(bytes).toBeGreaterThanOrEqual(FULL_EDITED_BYTES);
+    expect(isFull).toBe(true);
+  });
+
+  test("needs no copy for a deadline", () => {
+    const { isFull, bytes } = readBehind((each, key) => each.setDeadline(key, 2 ** 50, "expire"));
+    expect(bytes).toBeLessThan(1000);
+    expect(isFull).toBe(false);
+  });
 });
 
 test("samples for eviction begin at long values in proportion to their bytes", async () => {
