@@ -1,7 +1,8 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { laggingLeader } from "../../test/support/replica/lagging-leader.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { createHash, openHash } from "./hash.ts";
+import { PageCache } from "./tree/page-cache.ts";
 
 const KEY = utf8("hash");
 
@@ -27,4 +28,23 @@ test.each([
     found.push(hash.size, hash.get(utf8("0"))?.length, hash.get(utf8("511"))?.length);
   });
   expect(found).toEqual([513, 25_000, 25_000]);
+});
+
+test("the length of a long value is known without its page", () => {
+  const { run, apply } = laggingLeader();
+  const lengths = [300_000, 0, 512, 513];
+  run((transaction) => {
+    const hash = createHash(transaction, KEY);
+    for (const length of lengths) hash.set(utf8(String(length)), new Uint8Array(length));
+    hash.save("hset");
+  });
+  apply();
+  using peek = spyOn(PageCache.prototype, "peekOverflow");
+  let found: unknown;
+  run((transaction) => {
+    const hash = openHash(transaction, KEY)!;
+    found = [...lengths, "missing"].map((field) => hash.valueLength(utf8(String(field))));
+  });
+  expect(found).toEqual([...lengths, undefined]);
+  expect(peek).not.toHaveBeenCalled();
 });
