@@ -14,40 +14,47 @@ import type { Stream } from "./stream.ts";
  */
 const STREAK_MIN = 32;
 
-/**
- * Finds the groups that refer to the ids of one command. Each group costs the lesser of its pending entries
- * and the number of ids.
- */
-export class References {
-  readonly #readByAll: StreamId;
-  /** The groups with few pending entries, by the ids of these. */
-  readonly #indexed = new Map<string, ConsumerGroup[]>();
-  readonly #others: ConsumerGroup[] = [];
+/** Ids by their `nameOfBytes`. */
+type IdsByName = Map<string, StreamId>;
 
-  /** No entry may become pending afterwards. */
-  constructor(stream: Stream, idCount: number) {
-    const groups = [...ConsumerGroup.all(stream)];
-    this.#readByAll = smallestOf(groups.map(({ lastId }) => lastId));
-    for (const group of groups) {
-      const span = group.pending.all();
-      if (span.to - span.from > idCount) this.#others.push(group);
-      else
-        for (const cursor = group.pending.range(span); cursor.next(); ) {
-          const name = nameOfBytes(group.pending.keyOf(cursor));
-          if (!this.#indexed.has(name)) this.#indexed.set(name, []);
-          this.#indexed.get(name)!.push(group);
-        }
-    }
+/** The names of the ids to which no group refers. */
+export function unreferencedAmong(stream: Stream, ids: readonly StreamId[]): ReadonlySet<string> {
+  const ascending = ids.toSorted(compareIds);
+  const left = byName(ids);
+  for (const group of ConsumerGroup.all(stream)) {
+    while (ascending.length > 0 && compareIds(group.lastId, ascending.at(-1)!) < 0)
+      left.delete(nameOfBytes(ascending.pop()!));
+    for (const id of pendingAmong(group, left)) left.delete(nameOfBytes(id));
+    if (left.size === 0) break;
   }
+  return new Set(left.keys());
+}
 
-  has(id: StreamId): boolean {
-    return compareIds(this.#readByAll, id) < 0 || this.candidates(id).some(({ pending }) => pending.has(id));
-  }
+/** Acknowledges the ids in all groups. Returns whether any was pending. */
+export function removeReferences(stream: Stream, ids: readonly StreamId[]): boolean {
+  const named = byName(ids);
+  let hasRemoved = false;
+  for (const group of [...ConsumerGroup.all(stream)])
+    for (const id of pendingAmong(group, named)) hasRemoved = group.acknowledge(id);
+  return hasRemoved;
+}
 
-  /** Includes every group in which `id` is pending. */
-  candidates(id: StreamId): readonly ConsumerGroup[] {
-    return this.#indexed.get(nameOfBytes(id))?.concat(this.#others) ?? this.#others;
+function byName(ids: readonly StreamId[]): IdsByName {
+  return new Map(ids.map((id) => [nameOfBytes(id), id]));
+}
+
+/** Costs the lesser of the group's pending entries and the number of ids. */
+function pendingAmong({ pending }: ConsumerGroup, ids: IdsByName): StreamId[] {
+  // Counting the pending entries takes two searches.
+  const span = ids.size > 2 ? pending.all() : undefined;
+  if (span === undefined || span.to - span.from > ids.size)
+    return [...ids.values()].filter((id) => pending.has(id));
+  const found: StreamId[] = [];
+  for (const cursor = pending.range(span); cursor.next(); ) {
+    const id = pending.keyOf(cursor);
+    if (ids.has(nameOfBytes(id))) found.push(id);
   }
+  return found;
 }
 
 /** Like `Stream.trim`, and the removed entries stop being pending. */
@@ -80,7 +87,11 @@ export function trimUnreferenced(stream: Stream, count: number, examined: number
 function unreferencedSpans(stream: Stream, count: number, examined: number): Spans {
   const { entries, firstId } = stream;
   const { from } = stream.span;
-  const groups = [...ConsumerGroup.all(stream)];
+  const groups: ConsumerGroup[] = [];
+  for (const group of ConsumerGroup.all(stream)) {
+    if (compareIds(group.lastId, firstId) < 0) return [];
+    groups.push(group);
+  }
   const readByAll = smallestOf(groups.map(({ lastId }) => lastId));
   const to = Math.min(from + examined, entries.after(readByAll, 0).from);
   const entry = new IdCursor(entries, { from, to });

@@ -1,9 +1,9 @@
 /** XDELEX and XACKDEL of Redis 8.2, which delete entries with regard to consumer groups. */
 import type { ConsumerGroup } from "../../data/stream/group.ts";
-import type { StreamId } from "../../data/stream/id.ts";
-import { References } from "../../data/stream/references.ts";
+import { removeReferences, unreferencedAmong } from "../../data/stream/references.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -80,21 +80,18 @@ function deleteEntries(
     return;
   }
   const { length } = stream;
-  const references =
-    policy === "ACKED" || policy === "DELREF" ? new References(stream, ids.length) : undefined;
-  let acknowledged = 0;
-  const acknowledge = (group: ConsumerGroup, id: StreamId): boolean =>
-    group.acknowledge(id) && ++acknowledged > 0;
-  const outcomes = ids
-    .map((id) => exactId(id))
-    .map((id) => {
-      if (owner !== undefined && !acknowledge(owner, id)) return MISSING;
-      if (policy === "ACKED" && references!.has(id)) return REFERENCED;
-      if (policy === "DELREF") for (const group of references!.candidates(id)) acknowledge(group, id);
-      return stream.delete(id) || owner !== undefined ? DELETED : MISSING;
-    });
+  const parsed = ids.map((id) => exactId(id));
+  const isAffected = parsed.map((id) => owner?.acknowledge(id) ?? true);
+  const affected = parsed.filter((_, i) => isAffected[i]);
+  const hasRemovedReferences = policy === "DELREF" && removeReferences(stream, affected);
+  const unreferenced = policy === "ACKED" ? unreferencedAmong(stream, affected) : undefined;
+  const outcomes = parsed.map((id, i) => {
+    if (!isAffected[i]) return MISSING;
+    if (unreferenced?.has(nameOfBytes(id)) === false) return REFERENCED;
+    return stream.delete(id) || owner !== undefined ? DELETED : MISSING;
+  });
   if (stream.length < length) stream.save("xdel");
-  else if (acknowledged > 0) stream.save(NO_EVENT);
+  else if (hasRemovedReferences || (owner !== undefined && affected.length > 0)) stream.save(NO_EVENT);
   reply.arrayHeader(outcomes.length);
   for (const outcome of outcomes) reply.integer(outcome);
 }

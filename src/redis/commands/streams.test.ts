@@ -191,6 +191,17 @@ test.each([
   expect(searches).toBeLessThan(5000);
 });
 
+test.each([
+  ["XDELEX s ACKED IDS 2 1-0 1-9", "2 2"],
+  ["XTRIM s ACKED MAXLEN 0", "0"],
+])("%s looks at no further group once one keeps the entries", async (line, expected) => {
+  const redis = await connect();
+  await redis(...additions(10), ...groupsAt("0", 100));
+  const { reply, searches, steps } = await workOf(redis, line);
+  expect(reply).toBe(expected);
+  expect(searches + steps).toBeLessThan(30);
+});
+
 test("an entry that XNACK has released can be claimed at once", async () => {
   const redis = await connect();
   await redis(...additions(2), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");
