@@ -1,11 +1,11 @@
 import type { Ticket } from "../../protocol/client/call-codec.ts";
 import type { DirectQuery } from "../../protocol/client/direct-query.ts";
 import type { KeyWait } from "../../protocol/client/participant-requests.ts";
-import type { KeyspaceId } from "../../protocol/ids.ts";
+import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Mutation } from "../../protocol/log/mutations.ts";
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
-import type { Transaction } from "./transaction.ts";
+import type { KeyEntry, Transaction } from "./transaction.ts";
 import type { Work, WorkMeter } from "./work-meter.ts";
 
 /** Executes Redis commands for a shard, which does not know their syntax or their replies. */
@@ -39,6 +39,10 @@ export interface CommandRunner {
   beginsByAdding(request: Call): boolean;
   /** The blocked clients. */
   readonly waiters: WriteListener;
+}
+
+export interface AppliedKeys {
+  get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined;
 }
 
 export interface DeclaredKey {
@@ -87,8 +91,8 @@ export interface WriteListener {
    * new requests.
    */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void;
-  /** Called on each replica that applies a write. */
-  committed(mutations: readonly Mutation[]): void;
+  /** Called on each replica that has applied a write. */
+  committed(mutations: readonly Mutation[], keys: AppliedKeys): void;
   /** Whether `holdOf` may return anything. */
   readonly hasReservedKeys: boolean;
   /** What a write of these keys must wait for, so that it takes nothing from the clients that were woken. */

@@ -3,6 +3,7 @@ import { type CollectionType, typeOf } from "../data/collection-header.ts";
 import { wrongType } from "../data/errors.ts";
 import { openList } from "../data/list.ts";
 import { openSortedSet } from "../data/sorted-set.ts";
+import type { StreamId } from "../data/stream/id.ts";
 import type { Transaction } from "../data/transaction.ts";
 import { type Arguments, parseDouble } from "./arguments.ts";
 import { CommandError } from "./errors.ts";
@@ -17,14 +18,14 @@ export interface Wait {
   readonly timeoutMs: number;
   /** The command to repeat, if it differs from the original. XREAD replaces `$` with an id. */
   readonly args?: Arguments;
-  /**
-   * For a command that takes what it finds. Without it, every committed change of a key repeats the command.
-   */
+  /** For a command that takes what it finds. */
   readonly consumer?: Consumer;
   /** The most elements that the consumer takes from one key. The default is 1. */
   readonly count?: number;
   /** For a command without a `consumer`. */
   readonly supply?: Supply;
+  /** For the same: the ids after which it reads, by the `nameOfBytes` of the keys. The default is 0-0. */
+  readonly starts?: ReadonlyMap<string, StreamId>;
 }
 
 /**

@@ -10,8 +10,9 @@
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { Collection } from "../collection.ts";
+import { decodeHeader, typeOf } from "../collection-header.ts";
 import type { EventName } from "../events.ts";
-import type { Transaction } from "../transaction.ts";
+import type { KeyEntry, Transaction } from "../transaction.ts";
 import type { Item } from "../tree/fields.ts";
 import type { Spans } from "../tree/spans.ts";
 import type { Tree } from "../tree/tree.ts";
@@ -68,6 +69,11 @@ export class Stream {
   static open(transaction: Transaction, key: Uint8Array): Stream | undefined {
     const collection = Collection.open(transaction, key, "stream");
     return collection && new Stream(collection, collection.state);
+  }
+
+  /** The `lastId` of a stored stream, or `undefined` if the key has another type. */
+  static lastIdOf(entry: KeyEntry): StreamId | undefined {
+    return typeOf(entry) === "stream" ? decodeHeader(entry.value).state.slice(0, ID_BYTES) : undefined;
   }
 
   static create(transaction: Transaction, key: Uint8Array, deadline = 0): Stream {

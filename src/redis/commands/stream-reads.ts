@@ -126,13 +126,11 @@ function* read(transaction: Transaction, args: Arguments, reply: Reply, environm
     if (span !== undefined && span.to > span.from) found.push({ key, stream: stream!, span });
     return id;
   });
-  if (found.length === 0 && timeoutMs !== undefined)
-    environment.block({
-      keys,
-      timeoutMs,
-      args: [...args.slice(0, -keys.length), ...resolved],
-      supply: unreadAfter(keys, resolved),
-    });
+  if (found.length === 0 && timeoutMs !== undefined) {
+    const starts = startsOf(keys, resolved);
+    const repeated = [...args.slice(0, -keys.length), ...resolved];
+    environment.block({ keys, timeoutMs, args: repeated, starts, supply: unreadAfter(starts) });
+  }
   writeHeader(reply, found.length);
   for (const { key, stream, span } of found) {
     writeKey(reply, key);
@@ -140,11 +138,19 @@ function* read(transaction: Transaction, args: Arguments, reply: Reply, environm
   }
 }
 
-/** Counts the entries that a blocked XREAD would return. The arguments are borrowed. */
-function unreadAfter(keys: Arguments, ids: Arguments): Supply {
+/** A key that is named twice is read from its smaller id. */
+function startsOf(keys: Arguments, ids: Arguments): ReadonlyMap<string, StreamId> {
   const starts = new Map<string, StreamId>();
-  for (const [i, id] of ids.entries())
-    starts.set(nameOfBytes(keys[i]!), isSymbol(id, "+") ? MIN_ID : exactId(id));
+  for (const [i, id] of ids.entries()) {
+    const name = nameOfBytes(keys[i]!);
+    const start = isSymbol(id, "+") ? MIN_ID : exactId(id);
+    if (!starts.has(name) || compareIds(start, starts.get(name)!) < 0) starts.set(name, start);
+  }
+  return starts;
+}
+
+/** Counts the entries that a blocked XREAD would return. */
+function unreadAfter(starts: ReadonlyMap<string, StreamId>): Supply {
   return (transaction, key) =>
     isStream(transaction, key)
       ? countAfter(Stream.open(transaction, key)!, starts.get(nameOfBytes(key))!)

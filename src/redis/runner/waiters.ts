@@ -6,9 +6,9 @@
  * (`docs/internals/decisions/blocking-commands.md`).
  *
  * A waiter is either a consumer, which takes what it waits for (BLPOP), or a reader, which does not (XREAD).
- * A write wakes all readers of a key, and as many consumers as the key has elements for. Their commands may
- * return in any order, so each waits for those of the earlier consumers (`turnOf`). If a client leaves
- * during that wait, its command must not run (`withdraws`).
+ * A write wakes all readers for which a key has entries, and as many consumers as it has elements for. Their
+ * commands may return in any order, so each waits for those of the earlier consumers (`turnOf`). If a client
+ * leaves during that wait, its command must not run (`withdraws`).
  *
  * A command whose keys belong to several groups runs at the coordinator. That command has one waiter for each
  * key, at the key's leader (`follow`).
@@ -23,7 +23,9 @@ import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { CollectionType } from "../../data/collection-header.ts";
-import type { Hold } from "../../data/command-runner.ts";
+import type { AppliedKeys, Hold } from "../../data/command-runner.ts";
+import { compareIds, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Clock, Timer } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -72,7 +74,8 @@ type Queue = WaiterQueue<Waiter>;
 interface WaitedKey {
   readonly name: string;
   readonly key: Uint8Array;
-  readonly readers: Set<Waiter>;
+  /** With the id after which each reads. */
+  readonly readers: Map<Waiter, StreamId>;
   /** The consumers of the key, by `Consumer.queue`. */
   readonly queues: Map<string, Queue>;
   reservedUntilMs: number;
@@ -238,7 +241,8 @@ export class Waiters {
       isWithdrawn: false,
     };
     this.#byId.set(waiter.id, waiter);
-    if (consumer === undefined) for (const { readers } of keys) readers.add(waiter);
+    if (consumer === undefined)
+      for (const { key, readers } of keys) readers.set(waiter, wait.starts?.get(nameOfBytes(key)) ?? MIN_ID);
     for (const queue of waiter.queues) queue.add(waiter);
     this.#scheduleSweep();
   }
@@ -297,10 +301,21 @@ export class Waiters {
     for (const { kind, keyspace } of mutations) if (kind === "clear") this.#wakeConsumersOf(keyspace);
   }
 
-  /** Wakes the readers of the keys that a committed transaction has changed. */
-  committed(mutations: readonly Mutation[]): void {
+  /** Wakes the readers of the streams that a committed transaction has taken beyond their ids. */
+  committed(mutations: readonly Mutation[], keys: AppliedKeys): void {
     if (this.isEmpty) return;
-    for (const { readers } of this.#changedBy(mutations)) for (const reader of readers) this.#wake(reader);
+    const seen = new Set<WaitedKey>();
+    for (const mutation of mutations) {
+      // These have just written the key, so its lookup needs no disk.
+      if (mutation.kind !== "put" && mutation.kind !== "splice") continue;
+      const { shard, keyspace, key } = mutation;
+      const waited = this.#byKey.get(nameOf(keyspace, key));
+      if (waited === undefined || waited.readers.size === 0 || seen.has(waited)) continue;
+      seen.add(waited);
+      const entry = keys.get(shard, keyspace, key);
+      const lastId = (entry && Stream.lastIdOf(entry)) ?? MIN_ID;
+      for (const [reader, start] of waited.readers) if (compareIds(start, lastId) < 0) this.#wake(reader);
+    }
   }
 
   #changedBy(mutations: readonly Mutation[]): readonly WaitedKey[] {
@@ -404,7 +419,7 @@ export class Waiters {
       this.#byKey.set(name, {
         name,
         key: new Uint8Array(key),
-        readers: new Set(),
+        readers: new Map(),
         queues: new Map(),
         reservedUntilMs: 0,
         blockedByMs: 0,
@@ -440,7 +455,7 @@ function queueOf({ queues }: WaitedKey, { queue }: Consumer): Queue {
  * blocked after `blockedByMs`.
  */
 function firstWaitersOf({ readers, queues }: WaitedKey, blockedByMs: number): readonly Waiter[] {
-  const reader = readers.values().find(({ state }) => state !== "late");
+  const reader = readers.keys().find(({ state }) => state !== "late");
   return [reader, ...queues.values().map(({ first }) => first)]
     .filter((waiter) => waiter !== undefined)
     .filter(({ blockedMs }) => blockedMs <= blockedByMs);

@@ -260,7 +260,7 @@ export class KeyValueMachine implements StateMachine {
       else this.data.apply(mutation, this.#chargeMutations);
       this.#chargeMutations();
     }
-    this.#options.waiters?.committed(mutations);
+    this.#options.waiters?.committed(mutations, this.data);
   }
 
   readonly #chargeMutations = (mutations = 1): void => this.#options.charge?.(mutations * MUTATION_US);

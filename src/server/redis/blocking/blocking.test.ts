@@ -10,7 +10,12 @@ import { systemClock } from "../../../env/system-clock.ts";
 import { BlockedCommand } from "./blocked-command.ts";
 
 let nodes: MemoryNode[] = [];
-afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+let isStretching = false;
+afterEach(() => {
+  // A node that stops waits for the sweep of its connections, whose timer has one of the stretched durations.
+  isStretching = false;
+  return Promise.all(nodes.map(({ node }) => node.stop()));
+});
 
 /** A connection to a node. Replies are RESP without type bytes and lengths. */
 async function connect(index: number) {
@@ -56,9 +61,16 @@ async function block(index: number, ...lines: string[]) {
  */
 function stretchTimers(clock: Clock, ...durationsMs: number[]): void {
   const timer = clock.timer.bind(clock);
-  spyOn(clock, "timer").mockImplementation((ms, callback) =>
-    timer(durationsMs.includes(ms) ? 60_000 : ms, callback),
-  );
+  isStretching = true;
+  spyOn(clock, "timer").mockImplementation((ms, callback) => {
+    if (!durationsMs.includes(ms)) return timer(ms, callback);
+    const repeat = () => {
+      if (isStretching) current = timer(ms, repeat);
+      else callback();
+    };
+    let current = timer(ms, repeat);
+    return { cancel: () => current.cancel() };
+  });
 }
 
 describe.each([1, 3])("on %i nodes", (count) => {
@@ -110,6 +122,20 @@ describe.each([1, 3])("on %i nodes", (count) => {
     await redis(...Array(300).fill(round.split("; ")).flat());
     const parts = execute.mock.calls.filter(([sent]) => sent.kind === "call" && !pipelineOf(sent).ticket);
     expect(parts.length).toBeLessThan(50);
+  });
+
+  test("a write that adds no entry to a stream does not wake its readers", async () => {
+    const redis = await start();
+    await redis("XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0");
+    const early = await block(0, "XREAD BLOCK 0 STREAMS s s $ 7");
+    const late = await block(1, "XREAD BLOCK 0 STREAMS other s $ 5");
+    using wake = spyOn(BlockedCommand.prototype, "wake");
+    await redis("XREADGROUP GROUP g c STREAMS s >", "XACK s g 1", "EXPIRE s 999", "XDEL s 1", "SET other v");
+    await redis("DEL other", "XADD s 3 f v");
+    expect(await early.reply).toBe("s 3-0 f v");
+    expect(wake).toHaveBeenCalledTimes(1);
+    await redis("XADD new 6 f v", "RENAME new s");
+    expect(await late.reply).toBe("s 6-0 f v");
   });
 
   test("a pipeline serves the client of each of its queues, also when it is repeated", async () => {
