@@ -154,6 +154,7 @@ export class KeyCounter {
   }
 
   #scanRows(untilMs: number, budget: CountBudget): CountState {
+    if (this.expiring + this.withExpiringFields === 0) this.#earliestMs = Number.POSITIVE_INFINITY;
     if (untilMs < Math.max(this.#earliestMs, this.#nextRow.deadline)) return "done";
     const engine = this.#buffer.reader();
     const rowAt = (deadline: number, key: Uint8Array): Uint8Array =>

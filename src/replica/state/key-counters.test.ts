@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { laggingLeader } from "../../../test/support/replica/lagging-leader.ts";
 import { testSeed } from "../../../test/support/seed.ts";
@@ -135,6 +135,18 @@ test("a count waits for the log if a key has expired only by the clock", () => {
   expect(count(machine.data, 1000, 1499)?.keys).toBe(1);
   expect(count(machine.data, 1000, 1500)).toBeUndefined();
   expect(count(machine.data, 1500)?.keys).toBe(0);
+});
+
+test("a count does not search the expiry index once no key has a deadline", () => {
+  const { machine, run, apply, engine } = laggingLeader();
+  run((transaction) => transaction.put(KEY, KEY, 1500, "set"));
+  apply();
+  count(machine.data, 1000);
+  run((transaction) => transaction.setDeadline(KEY, 0, "persist"));
+  apply();
+  using iterate = spyOn(engine, "iterate");
+  expect(count(machine.data, 2000)?.keys).toBe(1);
+  expect(iterate).not.toHaveBeenCalled();
 });
 
 test("a shard needs a scan while it has a key that expires without a mutation", () => {
