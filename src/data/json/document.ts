@@ -15,7 +15,10 @@ import { wrongType } from "../errors.ts";
 import type { EventName } from "../events.ts";
 import { noteRead } from "../note-read.ts";
 import type { KeyEntry, Transaction } from "../transaction.ts";
-import { splicedPartOf } from "../value-parts.ts";
+import { lengthOf, partOf, splicedPartOf } from "../value-parts.ts";
+import type { Work } from "../work-meter.ts";
+import { isStatic, type Path } from "./path.ts";
+import { select } from "./select.ts";
 import { coalesced, growthOf } from "./splices.ts";
 import { checkedSize, rootOf, type Value } from "./text.ts";
 
@@ -34,14 +37,35 @@ const SPLICE_BYTES = 24;
  */
 const MOVED_BYTES_MAX = 64 * 1024 * 1024;
 const FEW_SPLICES = 8;
+/** Scanning the last of these shares of a text takes about half as long as joining all its chunks. */
+const PREFIX_SHARES = [1 / 256, 1 / 16];
 
-/** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. */
-export function openDocument(transaction: Transaction, key: Uint8Array): Document | undefined {
+/**
+ * Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. Pass
+ * `path` if only its matches are used: the root's text may then end anywhere behind them.
+ */
+export function openDocument(transaction: Transaction, key: Uint8Array, path?: Path): Document | undefined {
   const entry = transaction.get(key);
   if (entry === undefined) return undefined;
   if (typeOf(entry) !== "json") throw wrongType();
   noteRead(transaction, key);
-  return { root: rootOf(entry.value.subarray(STATE_OFFSET)), entry };
+  const prefix =
+    entry.lacksValue && path !== undefined ? prefixFor(path, entry, transaction.work) : undefined;
+  return { root: rootOf(prefix ?? entry.value.subarray(STATE_OFFSET)), entry };
+}
+
+/** The beginning of a text that is stored in chunks, if it has the only match of the path. */
+function prefixFor(path: Path, entry: KeyEntry, work: Work): Uint8Array | undefined {
+  const { segments } = path;
+  const countsFromEnd = segments.some((segment) => segment.kind === "indexes" && segment.indexes[0]! < 0);
+  if (segments.length === 0 || countsFromEnd || !isStatic(path)) return undefined;
+  for (const share of PREFIX_SHARES) {
+    const prefix = partOf(entry, STATE_OFFSET, STATE_OFFSET + Math.ceil(lengthOf(entry) * share));
+    const [match] = select(path, rootOf(prefix), work);
+    // A scan that meets the cut ends at or behind it.
+    if (match !== undefined && match.end < prefix.length) return prefix;
+  }
+  return undefined;
 }
 
 /** Replaces whatever the key holds with a copy of `text`, which must be a result of `normalizeJson`. */
@@ -67,14 +91,15 @@ export function editDocument(
   event: EventName,
 ): void {
   if (splices.length === 0) return;
-  const size = checkedSize(text.length + growthOf(splices), transaction.limits);
+  const textBytes = lengthOf(entry) - STATE_OFFSET;
+  const size = checkedSize(textBytes + growthOf(splices), transaction.limits);
   const splicesMax = Math.max(FEW_SPLICES, MOVED_BYTES_MAX / size);
   const gapMin = Math.max(
     key.length + SPLICE_BYTES,
-    splices.length > splicesMax ? text.length / splicesMax : 0,
+    splices.length > splicesMax ? textBytes / splicesMax : 0,
   );
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
-  const counted = entry.revision === transaction.revision ? text.length : 0;
+  const counted = entry.revision === transaction.revision ? textBytes : 0;
   // The text may come from a cache. Applying the splices reads the stored chunks, and must not meet damage.
   for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
   // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the

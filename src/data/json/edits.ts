@@ -6,7 +6,7 @@ import type { Splice } from "../../../protocol/log/mutations.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
-import type { Path } from "./path.ts";
+import { isStatic, type Path } from "./path.ts";
 import { type Change, rebuilt } from "./rebuild.ts";
 import { select } from "./select.ts";
 import { growthOf, replacing, spliced } from "./splices.ts";
@@ -98,12 +98,7 @@ export function checkDepth(depth: number): void {
  */
 export function placeOfMember(root: Value, path: Path, work: Work): Places {
   const { segments } = path;
-  const isStatic = segments.every((segment) =>
-    segment.kind === "names"
-      ? segment.names.length === 1
-      : segment.kind === "indexes" && segment.indexes.length === 1,
-  );
-  if (!isStatic) throw new JsonError("Err wrong static path");
+  if (!isStatic(path)) throw new JsonError("Err wrong static path");
   const last = segments.at(-1);
   if (last?.kind === "names")
     return { values: select({ segments: segments.slice(0, -1) }, root, work), name: last.names[0]! };

@@ -226,3 +226,12 @@ class PathParser {
     throw new JsonError(`Error occurred at position ${this.#at}, expected one of the following: ${expected}`);
   }
 }
+
+/** Whether the path names one value, by single names and indexes. */
+export function isStatic({ segments }: Path): boolean {
+  return segments.every((segment) =>
+    segment.kind === "names"
+      ? segment.names.length === 1
+      : segment.kind === "indexes" && segment.indexes.length === 1,
+  );
+}

@@ -70,8 +70,8 @@ export function pathOf({ work }: Transaction, argument: Uint8Array | undefined):
   return argument === undefined ? LEGACY_ROOT : parsePath(argument, work);
 }
 
-export function existingDocument(transaction: Transaction, key: Uint8Array): Document {
-  const document = openDocument(transaction, key);
+export function existingDocument(transaction: Transaction, key: Uint8Array, path: Path): Document {
+  const document = openDocument(transaction, key, path);
   if (document === undefined) throw new CommandError(NO_KEY);
   return document;
 }
@@ -91,7 +91,7 @@ export interface Expectation {
 
 /** Returns `undefined` if the key is missing. A legacy path yields only its first match. */
 export function matchesAt(transaction: Transaction, key: Uint8Array, path: Path): Value[] | undefined {
-  const root = openDocument(transaction, key)?.root;
+  const root = openDocument(transaction, key, path)?.root;
   const matches = root && select(path, root, transaction.work);
   return path.isLegacy ? matches?.slice(0, 1) : matches;
 }
@@ -141,7 +141,7 @@ export function editMatches<Result>(
   edit: (value: Value) => Edit<Result>,
 ): (Result | undefined)[] {
   const { work } = transaction;
-  const document = existingDocument(transaction, key);
+  const document = existingDocument(transaction, key, path);
   const { splices, result } = editEach(select(path, document.root, work), transaction, (value) =>
     kindOf(value) === kind ? edit(value) : undefined,
   );

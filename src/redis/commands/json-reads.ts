@@ -155,7 +155,7 @@ function textAt(root: Value, path: Path, isLegacy: boolean, work: Work): Uint8Ar
 function get(transaction: Transaction, args: Arguments, reply: Reply): void {
   const { work } = transaction;
   const { paths, names, layout, expansion } = parseGet(args, reply, work);
-  const root = openDocument(transaction, args[1]!)?.root;
+  const root = openDocument(transaction, args[1]!, paths.length === 1 ? paths[0] : undefined)?.root;
   if (root === undefined) reply.nullBulk();
   else if (expansion !== undefined) {
     let size = 0;

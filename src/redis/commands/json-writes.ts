@@ -113,7 +113,7 @@ function set(transaction: Transaction, args: Arguments, reply: Reply): void {
   const key = args[1]!;
   const condition = parseOptions(args, "json.set");
   const path = pathOf(transaction, args[2]);
-  const document = openDocument(transaction, key);
+  const document = openDocument(transaction, key, path);
   const text = normalizeJson(args[3]!, work, transaction.limits);
   let isSet = condition !== (document === undefined ? "XX" : "NX");
   if (path.segments.length === 0) {
@@ -195,7 +195,7 @@ function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): vo
   const key = args[1]!;
   parseOptions(args, "json.merge");
   const path = pathOf(transaction, args[2]);
-  const document = openDocument(transaction, key);
+  const document = openDocument(transaction, key, path);
   const patch = normalizeJson(args[3]!, work, transaction.limits);
   if (document === undefined) {
     if (path.segments.length > 0) throw new CommandError(NOT_AT_ROOT);
@@ -236,7 +236,7 @@ function deleteValues(transaction: Transaction, key: Uint8Array, path: Path): nu
 function clear(transaction: Transaction, args: Arguments, reply: Reply): void {
   if (args.length > 3) throw new CommandError(wrongArity("json.clear"));
   const path = pathOf(transaction, args[2]);
-  const document = existingDocument(transaction, args[1]!);
+  const document = existingDocument(transaction, args[1]!, path);
   const splices: Splice[] = [];
   for (const value of outermost(select(path, document.root, transaction.work), transaction.work)) {
     const { start, end } = value;

@@ -8,7 +8,7 @@ const SPARE_SHARE = 1 / 16;
 
 /**
  * The buffer in which a node joins the chunks of a value. A new buffer for each read would cost more than the
- * copy. The buffer follows the splices of the value that it holds, because each command on a document reads
+ * copy. The buffer follows the splices of the value that it holds, because many commands on a document read
  * the whole text.
  */
 export class JoinedValue {
