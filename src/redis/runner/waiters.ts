@@ -24,7 +24,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { CollectionType } from "../../data/collection-header.ts";
 import type { AppliedKeys, Hold } from "../../data/command-runner.ts";
-import { compareIds, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { compareIds, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Clock, Timer } from "../../env/env.ts";
@@ -74,7 +74,7 @@ type Queue = WaiterQueue<Waiter>;
 interface WaitedKey {
   readonly name: string;
   readonly key: Uint8Array;
-  /** With the id after which each reads. */
+  /** In the order of their `blockedMs`, each with the id after which it reads. */
   readonly readers: Map<Waiter, StreamId>;
   /** The consumers of the key, by `Consumer.queue`. */
   readonly queues: Map<string, Queue>;
@@ -136,7 +136,8 @@ export class Waiters {
   watchSupplies(transaction: Transaction, keys: readonly Uint8Array[], blockedByMs: number): () => boolean {
     const checks: (() => boolean)[] = [];
     for (const waited of this.#waitedAmong(transaction.keyspace, keys)) {
-      for (const { supply } of firstWaitersOf(waited, blockedByMs)) {
+      const reader = earliestReaderOf(waited, blockedByMs);
+      for (const { supply } of [...(reader ? [reader] : []), ...firstConsumersOf(waited, blockedByMs)]) {
         const before = supply?.(transaction, waited.key) ?? 0;
         if (before > 0) checks.push(() => supply!(transaction, waited.key) < before);
       }
@@ -157,10 +158,7 @@ export class Waiters {
     const reserved = [...this.#waitedAmong(keyspace, keys)].filter(
       (waited) => nowMs < waited.reservedUntilMs,
     );
-    const hasWoken = (): boolean =>
-      reserved
-        .flatMap((waited) => firstWaitersOf(waited, waited.blockedByMs))
-        .some(({ state }) => state === "woken");
+    const hasWoken = (): boolean => reserved.some(hasWokenWaiter);
     return hasWoken() ? this.#held.holdWhile(hasWoken) : undefined;
   }
 
@@ -451,14 +449,31 @@ function queueOf({ queues }: WaitedKey, { queue }: Consumer): Queue {
 }
 
 /**
- * The first reader of a key, and the first consumer of each queue, apart from the late ones. Omits those that
- * blocked after `blockedByMs`.
+ * The first consumer of each queue, apart from the late ones. Omits those that blocked after `blockedByMs`.
  */
-function firstWaitersOf({ readers, queues }: WaitedKey, blockedByMs: number): readonly Waiter[] {
-  const reader = readers.keys().find(({ state }) => state !== "late");
-  return [reader, ...queues.values().map(({ first }) => first)]
-    .filter((waiter) => waiter !== undefined)
-    .filter(({ blockedMs }) => blockedMs <= blockedByMs);
+function firstConsumersOf({ queues }: WaitedKey, blockedByMs: number): readonly Waiter[] {
+  return [...queues.values()].flatMap(({ first }) => (first && first.blockedMs <= blockedByMs ? first : []));
+}
+
+/** Likewise, the reader with the smallest id, which gets every entry that another one gets. */
+function earliestReaderOf({ readers }: WaitedKey, blockedByMs: number): Waiter | undefined {
+  let earliest: Waiter | undefined;
+  let smallest = MAX_ID;
+  for (const [reader, start] of readers) {
+    if (reader.blockedMs > blockedByMs) break;
+    if (reader.state === "late" || reader.supply === undefined || compareIds(start, smallest) >= 0) continue;
+    earliest = reader;
+    smallest = start;
+  }
+  return earliest;
+}
+
+/** Whether a client for which the key is reserved has yet to repeat its command. */
+function hasWokenWaiter(waited: WaitedKey): boolean {
+  const { readers, blockedByMs } = waited;
+  const reader = readers.keys().find(({ state }) => state === "woken");
+  if (reader !== undefined && reader.blockedMs <= blockedByMs) return true;
+  return firstConsumersOf(waited, blockedByMs).some(({ state }) => state === "woken");
 }
 
 function consumerOf(queue: string): Consumer {

@@ -138,6 +138,34 @@ describe.each([1, 3])("on %i nodes", (count) => {
     expect(await late.reply).toBe("s 6-0 f v");
   });
 
+  test.each(["99 $ $", "$ 99 $"])("of readers at the ids %s, a pipeline serves all at $", async (ids) => {
+    const clock = systemClock();
+    const redis = await start(clock);
+    const replies = [];
+    for (const id of ids.split(" ")) {
+      const { reply } = await block(0, `XREAD BLOCK 0 STREAMS s ${id}`);
+      if (id === "$") replies.push(reply);
+    }
+    stretchTimers(clock, 100, 250);
+    // The second wake-up waits until the leader has either held or executed the DEL.
+    const { wake } = BlockedCommand.prototype;
+    let resume: (() => void) | undefined;
+    using wakes = spyOn(BlockedCommand.prototype, "wake");
+    wakes.mockImplementation(function (this: BlockedCommand, respond) {
+      if (wakes.mock.calls.length !== 2) wake.call(this, respond);
+      else resume = () => wake.call(this, respond);
+    });
+    const written = redis("XADD s 1 f v", "DEL s");
+    await eventually("both readers are woken", () => resume);
+    await Promise.race(replies);
+    const other = await connect(0);
+    for (let i = 0; i < 3; i++) await other("INCR commits");
+    resume!();
+    expect(await written).toBe("1-0, 1");
+    await other("XADD s 2 f v");
+    expect(await Promise.all(replies)).toEqual(["s 1-0 f v", "s 1-0 f v"]);
+  });
+
   test("a pipeline serves the client of each of its queues, also when it is repeated", async () => {
     const clock = systemClock();
     const redis = await start(clock);
