@@ -155,7 +155,9 @@ function textAt(root: Value, path: Path, isLegacy: boolean, work: Work): Uint8Ar
 function get(transaction: Transaction, args: Arguments, reply: Reply): void {
   const { work } = transaction;
   const { paths, names, layout, expansion } = parseGet(args, reply, work);
-  const root = openDocument(transaction, args[1]!, paths.length === 1 ? paths[0] : undefined)?.root;
+  // The limit of a formatted reply depends on the length of the whole text.
+  const only = paths.length === 1 && layout === undefined ? paths[0] : undefined;
+  const root = openDocument(transaction, args[1]!, only)?.root;
   if (root === undefined) reply.nullBulk();
   else if (expansion !== undefined) {
     let size = 0;
