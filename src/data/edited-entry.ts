@@ -2,6 +2,7 @@ import type { Edit, Splice } from "../../protocol/log/mutations.ts";
 import { lengthAfterSplice, spliceInPlace } from "../lib/splices.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
+import { checkedValueOf } from "./value-parts.ts";
 
 /**
  * A copy of a key's value and attributes, to which edits are applied in place. So a series of appends takes
@@ -11,14 +12,14 @@ export class EditedEntry implements KeyEntry {
   expiresAt: number;
   revision: number;
   readonly isCollection: boolean;
-  /** Set for the copy of a value that is stored in chunks. */
-  storedPart?: NonNullable<KeyEntry["storedPart"]>;
   /** The value, followed by spare room for it to grow. */
   #buffer: Uint8Array;
   #length: number;
   #view: Uint8Array | undefined;
 
-  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferSource) {
+  constructor(source: KeyEntry, buffers: BufferSource) {
+    const { expiresAt, revision, isCollection } = source;
+    const value = checkedValueOf(source);
     this.#buffer = buffers.take(value.length).bytes;
     this.#buffer.set(value);
     this.#length = value.length;

@@ -17,8 +17,7 @@ export interface KeyEntry {
    * fetched.
    */
   readonly lacksValue?: boolean;
-  /** Use these through `value-parts.ts`. */
+  /** Use these two through `lengthOf` and `partOf` (`value-parts.ts`). */
   readonly length?: number;
   part?(start: number, end: number): Uint8Array;
-  storedPart?(start: number, end: number): Uint8Array | undefined;
 }

@@ -17,22 +17,21 @@ export function partOf(entry: KeyEntry, start: number, end: number): Uint8Array 
 }
 
 /**
- * Reads the applied chunks from which the bytes in [start, end) stem, or else the last chunk. Unlike
- * `partOf`, it uses no copy of the value. Returns `undefined` if the value has no chunks.
+ * The value, for a copy that commands will edit. Unlike `entry.value`, it reads every chunk even if the value
+ * is cached, because applying the edits must not meet damage.
  */
-export function storedPartOf(entry: KeyEntry, start: number, end: number): Uint8Array | undefined {
-  if (entry.storedPart !== undefined) return entry.storedPart(start, end);
-  return entry.lacksValue ? entry.value : undefined;
+export function checkedValueOf(entry: KeyEntry): Uint8Array {
+  return entry.lacksValue ? partOf(entry, 0, Number.POSITIVE_INFINITY) : entry.value;
 }
 
 /**
- * Reads the chunks that a replica needs to apply a splice: those with the bytes that it replaces, or else
- * with the byte beside which it inserts. A splice that shortens the value may also merge them with their
- * neighbors.
+ * The bytes that a replica reads to apply a splice: those that it replaces, or else the byte beside which it
+ * inserts. A splice that shortens the value may also merge its chunks with their neighbors.
  */
-export function splicedPartOf(entry: KeyEntry, { offset, length, value }: Splice): Uint8Array | undefined {
+export function splicedPartOf(entry: KeyEntry, { offset, length, value }: Splice): Uint8Array {
   const margin = value.length < length ? SMALL_CHUNK_BYTES : 0;
-  return storedPartOf(entry, Math.max(0, offset - margin), offset + Math.max(1, length) + margin);
+  const start = Math.min(offset, lengthOf(entry) - 1) - margin;
+  return partOf(entry, Math.max(0, start), offset + Math.max(1, length) + margin);
 }
 
 /** The bytes that a lookup counts as work. See `Transaction.get` for `needsValue`. */

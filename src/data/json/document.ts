@@ -101,7 +101,8 @@ export function editDocument(
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
   const counted = entry.revision === transaction.revision ? textBytes : 0;
   // The text may come from a cache. Applying the splices reads the stored chunks, and must not meet damage.
-  for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
+  if (entry.lacksValue)
+    for (const splice of joined) splicedPartOf(entry, { ...splice, offset: STATE_OFFSET + splice.offset });
   // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the
   // text go first, because a restore from a backup checks the limit of a value after each splice.
   const logged: Splice[] = [];

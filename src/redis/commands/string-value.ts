@@ -34,7 +34,7 @@ export class StringParts {
   /** The bytes in [start, end), as far as the string has them. They are borrowed until the next call. */
   read(start: number, end: number): Uint8Array {
     if (this.#entry === undefined) return NOTHING;
-    const part = partOf(this.#entry, start, end);
+    const part = start === 0 && end >= this.length ? this.#entry.value : partOf(this.#entry, start, end);
     if (this.#entry.lacksValue) this.#work.chargeBytes(part.length);
     return part;
   }

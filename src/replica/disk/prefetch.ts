@@ -8,7 +8,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import type { DeclaredKey } from "../../data/command-runner.ts";
-import { lengthOf, loadedValueOf } from "../../data/value-parts.ts";
+import { checkedValueOf, lengthOf, loadedValueOf } from "../../data/value-parts.ts";
 import type { GroupScope } from "../group-scope.ts";
 import { foundKey } from "../locks/locked-data.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -90,7 +90,7 @@ export function prefetchNeeds(data: GroupData, overlay: Overlay, needs: readonly
     if (need.kind === "page") return overlay.findPage(shard, keyspace, need.id, need.page);
     if (!isKeyNeed(need)) return undefined;
     const entry = overlay.get(shard, keyspace, need.key);
-    const value = need.kind === "head" ? loadedValueOf(entry) : entry?.value;
+    const value = need.kind === "head" ? loadedValueOf(entry) : entry && checkedValueOf(entry);
     if (entry?.isCollection) foundKey(overlay, need, entry, []);
     return value;
   });

@@ -8,6 +8,7 @@ import { keyAfter } from "../../../protocol/key-after.ts";
 import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 import { referencesIn } from "../../data/tree/references.ts";
+import { checkedValueOf } from "../../data/value-parts.ts";
 import type { Overlay } from "../write/overlay.ts";
 
 type Of<Union, Kind> = Extract<Union, { readonly kind: Kind }>;
@@ -31,7 +32,7 @@ export function foundKey(
   if (need.kind === "head" && !isCollection) return { kind: "head", expiresAt, revision, unchanged };
   if (need.kind === "head" && typeOf(entry) === "json")
     return { kind: "documentHead", expiresAt, revision, unchanged };
-  const { value } = entry;
+  const value = checkedValueOf(entry);
   if (need.kind === "head" || !isCollection)
     return { kind: "key", entry: { value, expiresAt, revision, isCollection }, unchanged, pages: [] };
   const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection };

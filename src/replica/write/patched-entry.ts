@@ -1,6 +1,6 @@
 import type { Edit } from "../../../protocol/log/mutations.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
-import { lengthOf, partOf, storedPartOf } from "../../data/value-parts.ts";
+import { lengthOf, partOf } from "../../data/value-parts.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 
 export interface PendingEdit {
@@ -51,10 +51,6 @@ export class PatchedEntry implements KeyEntry {
 
   get value(): Uint8Array {
     return (this.#edits.some(({ edit }) => edit.kind === "splice") ? this.#readWhole() : this.#before).value;
-  }
-
-  storedPart(start: number, end: number): Uint8Array | undefined {
-    return storedPartOf(this.#before, start, end);
   }
 
   part(start: number, end: number): Uint8Array {

@@ -2,7 +2,7 @@ import type { Edit } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
-import { lengthOf, storedPartOf } from "../../data/value-parts.ts";
+import { lengthOf } from "../../data/value-parts.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import { PatchedEntry, type PendingEdit } from "./patched-entry.ts";
 
@@ -27,8 +27,6 @@ export class PendingValue {
   #edits: PendingEdit[] = [];
   /** The cost of the patches since an entry was last applied. Once a copy would cost less, one is made. */
   #patchedBytes = 0;
-  /** Set if `#entry` is the copy of a chunked value: the pending edits that the copy includes. */
-  #copiedEdits: PendingEdit[] | undefined;
 
   constructor(entry?: KeyEntry) {
     this.#entry = entry;
@@ -44,34 +42,21 @@ export class PendingValue {
    */
   read(buffers: BufferPool, readApplied: () => KeyEntry, costs?: ReadCosts): KeyEntry {
     const before = this.#entry ?? readApplied();
-    if (this.#edits.length === 0 && this.#copiedEdits === undefined) return before;
-    if (!before.lacksValue) return this.#applyEdits(before, buffers, readApplied, costs);
+    if (this.#edits.length === 0) return before;
+    if (!before.lacksValue) return this.#applyEdits(before, buffers, costs);
     this.#patchedBytes += this.#edits.length * PATCH_BYTES;
-    const readWhole = (): KeyEntry => this.#applyEdits(this.#entry ?? before, buffers, readApplied, costs);
+    const readWhole = (): KeyEntry => this.#applyEdits(this.#entry ?? before, buffers, costs);
     const isCheaper = this.#patchedBytes < lengthOf(before);
     return (isCheaper && PatchedEntry.of(before, this.#edits, readWhole)) || readWhole();
   }
 
-  #applyEdits(
-    before: KeyEntry,
-    buffers: BufferPool,
-    readApplied: () => KeyEntry,
-    costs?: ReadCosts,
-  ): KeyEntry {
+  #applyEdits(before: KeyEntry, buffers: BufferPool, costs: ReadCosts | undefined): KeyEntry {
     const entry = before instanceof EditedEntry ? before : new EditedEntry(before, buffers);
-    if (before.lacksValue) {
-      this.#copiedEdits = [];
-      if (costs !== undefined) costs.copiedBytes += entry.length;
-    }
-    const copied = this.#copiedEdits;
-    for (const pending of this.#edits) {
-      entry.apply(pending.edit, pending.revision);
-      copied?.push(pending);
+    if (before.lacksValue && costs !== undefined) costs.copiedBytes += entry.length;
+    for (const { edit, revision } of this.#edits) {
+      entry.apply(edit, revision);
       costs?.charge?.(entry.length / MOVED_BYTES_PER_US);
     }
-    if (copied !== undefined)
-      entry.storedPart = (start, end) =>
-        storedPartOf(readApplied(), offsetBefore(copied, start), offsetBefore(copied, end));
     this.#edits = [];
     this.#entry = entry;
     return entry;
@@ -79,25 +64,10 @@ export class PendingValue {
 
   /** Forgets the writes up to the revision `applied`. Returns whether none is left. */
   discard(applied: number): boolean {
-    if (this.#entry !== undefined && this.#entry.revision > applied) {
-      this.#copiedEdits &&= this.#copiedEdits.filter(({ revision }) => revision > applied);
-      return false;
-    }
+    if (this.#entry !== undefined && this.#entry.revision > applied) return false;
     this.#entry = undefined;
-    this.#copiedEdits = undefined;
     this.#patchedBytes = 0;
     this.#edits = this.#edits.filter(({ revision }) => revision > applied);
     return this.#edits.length === 0;
   }
-}
-
-/** Where a byte was before the edits. One that they have inserted counts as being at the insertion. */
-function offsetBefore(edits: readonly PendingEdit[], offset: number): number {
-  return edits.reduceRight(
-    (at, { edit }) =>
-      edit.kind !== "splice" || at <= edit.offset
-        ? at
-        : Math.max(edit.offset, at - edit.value.length + edit.length),
-    offset,
-  );
 }

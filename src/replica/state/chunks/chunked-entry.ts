@@ -31,13 +31,8 @@ export class ChunkedEntry implements KeyEntry {
   }
 
   part(start: number, end: number): Uint8Array {
-    return end - start === this.length ? this.value : this.storedPart(start, end);
-  }
-
-  storedPart(start: number, end: number): Uint8Array {
     // The lookups end the loan of the value's bytes.
     this.#value = undefined;
-    const first = Math.min(start, this.length - 1);
-    return this.#reader.read(first, Math.min(Math.max(first + 1, end), this.length));
+    return this.#reader.read(start, end);
   }
 }

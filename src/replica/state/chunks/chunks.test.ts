@@ -16,7 +16,9 @@ import { bytesOfName, equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
 import type { DurableEngine, Snapshot } from "../../../storage/engine.ts";
 import { corrupt } from "../../../storage/storage-error.ts";
+import { foundKey } from "../../locks/locked-data.ts";
 import { GroupSpace } from "../../snapshot/group-space.ts";
+import { Overlay } from "../../write/overlay.ts";
 import { FULL_EDITED_BYTES } from "../../write/write-sizes.ts";
 import { ApplyBuffer } from "../apply-buffer.ts";
 import {
@@ -421,16 +423,17 @@ test.each([
 ])("a leader refuses an edit of a cached document if %s is damaged", (_name, pending, splice, damaged) => {
   const { edit, apply, damage } = documentLeader();
   using _ = damage(damaged);
-  for (const each of pending) expect(edit(each)).not.toHaveProperty("error");
+  for (const each of pending) edit(each);
   expect(edit(splice)).toHaveProperty("error");
   expect(apply).not.toThrow();
 });
 
-test("an edit reads no chunk that a pending insertion has moved away", () => {
-  const { edit, apply, damage } = documentLeader();
+test("a leader gives the coordinator no cached document with a damaged chunk", () => {
+  const { damage, machine } = documentLeader();
   using _ = damage(5);
-  for (const each of [INSERTION, overwriting(350_000)]) expect(edit(each)).not.toHaveProperty("error");
-  expect(apply).not.toThrow();
+  const overlay = new Overlay(machine.data);
+  const need = { kind: "key", shard: SHARD, keyspace: undefined, key: ON_KEY.key, tokens: [] } as const;
+  expect(() => foundKey(overlay, need, overlay.get(SHARD, undefined, need.key), [])).toThrow(DAMAGE);
 });
 
 describe("a leader that reads long strings behind pending edits", () => {
