@@ -95,5 +95,8 @@ test("with redelivery and no record of the sockets, only a take explains a late 
   expect(problemIn("push ab, take a, take b", "a")).toBeUndefined();
   expect(problemIn("push ab, take b, take?, take a")).toContain("b has overtaken");
   expect(problemIn("push abc, take?, take c", "ab")).toContain("c has overtaken");
+  expect(problemIn("push ab, take?, take b, keep?", "", "a")).toBeUndefined();
+  expect(problemIn("push ab, take b, take?, keep?", "", "a")).toContain("a is lost");
+  expect(problemIn("push ab, take?, take b", "", "a")).toContain("a is lost");
   expect(problemIn("push a, keep a", "a", "a")).toContain("duplicated");
 });

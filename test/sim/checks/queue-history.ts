@@ -78,10 +78,11 @@ export function problemOfQueue(
   const moved = undelivered.filter(({ name }) => content.kept.includes(name));
   const unknown = (kind: QueueOperation["kind"]) =>
     pops.filter((pop) => pop.kind === kind && pop.outcome === "unknown");
+  const holdingPops = redelivers ? unknown("take") : [];
   return (
-    problemOfOrder(all, content.queued, redelivers ? unknown("take") : []) ??
+    problemOfOrder(all, content.queued, holdingPops) ??
     problemOfLosses(missing, unknown("take"), all) ??
-    problemOfLosses(moved, unknown("keep"), all)
+    problemOfLosses(moved, unknown("keep"), all, holdingPops)
   );
 }
 
@@ -187,19 +188,21 @@ function problemOfOrder(
 
 /**
  * Each element that left the queue undelivered needs its own pop of unknown outcome, sent before any later
- * element was delivered.
+ * element was delivered. It may be sent later if one of `holdingPops` had the element until then.
  */
 function problemOfLosses(
   losses: readonly Element[],
   unknownPops: readonly QueueOperation[],
   all: readonly Element[],
+  holdingPops: readonly QueueOperation[] = [],
 ): string | undefined {
   const deadlines = losses.map((lost) => {
     const later = all.slice(all.indexOf(lost) + 1).filter((other) => precedes(lost, other));
     const atMs = Math.min(Number.MAX_VALUE, ...later.flatMap(({ pop }) => pop?.returnedAtMs ?? []));
     return { name: lost.name, atMs };
   });
-  const lost = unexplained(deadlines, unknownPops);
+  const pops = [...unknownPops, ...holdingPops].sort((a, b) => a.invokedAtMs - b.invokedAtMs);
+  const lost = unexplained(deadlines, pops) ?? deadlines[unknownPops.length];
   return lost && `element ${lost.name} is lost: it has left the queue, and no consumer can have received it`;
 }
 
