@@ -3,7 +3,7 @@ import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { JoinedValue } from "../../replica/state/chunks/joined-value.ts";
 
-async function start(options: { chunkBytes?: number }) {
+async function start(options: { chunkBytes?: number; stepMib?: number }) {
   const { node, port } = (await startMemoryNodes(1, { shards: 1, groups: 1, ...options }))[0]!;
   const client = await RespClient.connect(port);
   afterAll(async () => {
@@ -13,7 +13,7 @@ async function start(options: { chunkBytes?: number }) {
   return client;
 }
 
-const whole = await start({});
+const whole = await start({ stepMib: 64 });
 const chunked = await start({ chunkBytes: 8 });
 const MEMBERS = String.raw`"n":1234,"s":"a\"]\\","list":[true,{"x":[5,67]},"y"],"o":{"p":1},"rest":89`;
 const documentOf = (padding: number): string => `{${MEMBERS},"padding":"${"x".repeat(padding)}"}`;
@@ -57,4 +57,15 @@ test("a path to the beginning of a document joins no chunks", async () => {
   expect(join).not.toHaveBeenCalled();
   await chunked.call("JSON.STRLEN", "k", "$.padding");
   expect(join).toHaveBeenCalled();
+});
+
+test("the limit of a formatted reply depends on the whole document, also for a path to its beginning", async () => {
+  const indent = " ".repeat(6 << 20);
+  const document = `{"list":[1,2,3,4,5,6],"padding":"${"x".repeat(20 << 20)}"}`;
+  await whole.pipeline([
+    ["JSON.SET", "k", "$", document],
+    ["JSON.SET", "k", "$.list[0]", "3"],
+  ]);
+  const reply = await whole.call("JSON.GET", "k", "INDENT", indent, "list");
+  expect(reply.replaceAll(indent, "_")).toBe(`$${6 * indent.length + 13}\r\n[_3,_2,_3,_4,_5,_6]`);
 });
