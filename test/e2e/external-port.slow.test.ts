@@ -22,10 +22,13 @@ test("only clients of the external port are told the external addresses, also in
     for (const [at, { id }] of cluster.nodes.entries()) {
       await cluster.node(id).kill();
       const flags = ["--external-port", `${ports[at]}`, "--external-addresses", list];
+      if (at === 0) flags.push("--label", "leader-priority=1");
       await cluster.withFlags(id, ...flags, "--redirect", "moved").start();
     }
     for (const node of cluster.nodes) await cluster.untilCaughtUp(node);
-    const leader = await cluster.busiestLeader();
+    // Until the preferred node leads, the balancer may make the follower a leader.
+    const leader = cluster.nodes[0]!;
+    await eventually("the preferred node leads", async () => (await cluster.busiestLeader()) === leader);
     const follower = cluster.others(leader)[0]!;
     using inside = await RespClient.connect(follower.port);
     using outside = await RespClient.connect(ports[cluster.nodes.indexOf(follower)]!);
