@@ -120,7 +120,6 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "celery 3 0 0",
     `3 nodes: BRPOP.* without ${RATES}`,
   ],
-  scale: ["--nodes 3 --loads spread-SET --clients 1", "spread-SET 3 # 1 #"],
   scrub: [
     "--keys 4000 --mib-per-second 1 --rate 100 --rounds 1 --seconds 0.1",
     "files # # # # #",
@@ -132,25 +131,28 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
 };
 
 describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the benchmarks", () => {
-  test.each([...WORKLOADS])("$name prints its figures, and leaves no files", async ({ name }) => {
-    const [args, ...prints] = TINY[name]!;
-    using home = temporaryDirectory();
-    await using target = name === "load" ? await startEtcd() : undefined;
-    const address = target ? ` --addr 127.0.0.1:${target.ports[0]}` : "";
-    const { code, output, errors } = await run(`${name} ${args}${address}`, home);
-    // The figures of a soak of seconds need not level off.
-    expect(code, errors + output).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
-    for (const text of prints) expect(output).toMatch(patternOf(text));
-    expect(readdirSync(home.path)).toEqual([]);
-  });
+  test.each(WORKLOADS.filter(({ name }) => name !== "scale"))(
+    "$name prints its figures, and leaves no files",
+    async ({ name }) => {
+      const [args, ...prints] = TINY[name]!;
+      using home = temporaryDirectory();
+      await using target = name === "load" ? await startEtcd() : undefined;
+      const address = target ? ` --addr 127.0.0.1:${target.ports[0]}` : "";
+      const { code, output, errors } = await run(`${name} ${args}${address}`, home);
+      // The figures of a soak of seconds need not level off.
+      expect(code, errors + output).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
+      for (const text of prints) expect(output).toMatch(patternOf(text));
+      expect(readdirSync(home.path)).toEqual([]);
+    },
+  );
 
-  test("scale slow-nodes prints its figures, or none if it cannot reserve CPU time", async () => {
+  test("scale prints its figures, or none if it cannot reserve CPU time", async () => {
     using home = temporaryDirectory();
-    const args = "--commands SET --clients 1 --rounds 1 --seconds 0.1 --warmup 0.1 --settle-seconds 0.1";
-    const { code, output, errors } = await run(`scale slow-nodes ${args}`, home);
+    const args = "--loads mixed --clients 1 --rounds 1 --seconds 0.1 --warmup 0.1 --settle-seconds 0.1";
+    const { code, output, errors } = await run(`scale ${args}`, home);
     const isRefused = errors.includes("cannot reserve a share of a core");
     expect(code, errors).toBe(isRefused ? 1 : 0);
-    expect(output).toMatch(patternOf(isRefused ? "^$" : "SET 9 nodes # # to # #[^]*error of the control"));
+    expect(output).toMatch(patternOf(isRefused ? "^$" : "mixed 9 nodes # # to # #[^]*error of the control"));
     expect(readdirSync(home.path)).toEqual([]);
   });
 

@@ -48,7 +48,7 @@ export const WORKLOADS: readonly Workload[] = [
     summary: "the balance of replicas, and how many of them move, computed",
   },
   { name: "queues", summary: "Sidekiq, Celery and RQ under faults, and the cost of redelivery" },
-  { name: "scale", summary: "throughput of larger clusters, in a model and on slow real nodes" },
+  { name: "scale", summary: "throughput of nine slowed-down nodes beside three" },
   { name: "scrub", summary: "the rate and p99 with and without a background scrub" },
   { name: "search", summary: "text, tag, range and vector queries, beside PostgreSQL with pgvector" },
   { name: "security", summary: "the cost of TLS and of permission checks" },

@@ -33,8 +33,6 @@ export interface NodeOptions {
   readonly groups?: number;
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
-  /** Another entry file to run. */
-  readonly main?: string;
   readonly http?: boolean;
   /** Whether clients and nodes must use TLS. */
   readonly tls?: boolean;
@@ -112,8 +110,8 @@ export class Nodes implements Servers {
 
   /** Starts a node with the code that the options select. */
   start(node: NodeProcess): Promise<void> {
-    const { main, checkout } = this.options;
-    return node.start(main ?? (checkout && nodeFileIn(checkout)));
+    const { checkout } = this.options;
+    return node.start(checkout && nodeFileIn(checkout));
   }
 
   /** Connects the client library, as the administrator if the cluster has users. */

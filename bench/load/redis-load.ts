@@ -21,12 +21,18 @@ export const ANY_NUMBER = "__rand_int__";
 const DIGITS = ANY_KEY.length;
 const RETRY_MS = 10;
 const FILL_PIPELINE = 20;
+const DRAWN_REQUESTS = 16;
 
 export type RawCommand = readonly (string | Uint8Array)[];
 
+/** Each client draws a few requests of several commands, and sends them in turn. Each is one operation. */
+export interface DrawnRequests {
+  drawRequest(): readonly RawCommand[];
+}
+
 export interface RedisLoad extends Partial<Loop> {
   /** A function is called for each request, which costs the generator more CPU time. */
-  readonly command: RawCommand | (() => RawCommand);
+  readonly command: RawCommand | (() => RawCommand) | DrawnRequests;
   readonly seconds: number;
   readonly keys?: number;
   readonly pipeline?: number;
@@ -49,11 +55,17 @@ export async function loadRedis(servers: Servers, load: RedisLoad): Promise<Samp
   const connect = async (port?: number): Promise<LoadSocket[]> =>
     stack.use(await connectClients(servers, clients, port));
   const sockets = (await Promise.all(load.ports?.map(connect) ?? [connect()])).flat();
-  const sources = sockets.map(() =>
-    typeof command === "function"
-      ? () => pipelineOf(Array.from({ length: pipeline }, command), afterWrites)
-      : randomized(pipelineOf(Array(pipeline).fill(command), afterWrites), keys),
-  );
+  const sources = sockets.map((): (() => Pipeline) => {
+    if (typeof command === "function")
+      return () => pipelineOf(Array.from({ length: pipeline }, command), afterWrites);
+    if (!("drawRequest" in command))
+      return randomized(pipelineOf(Array(pipeline).fill(command), afterWrites), keys);
+    const drawn = Array.from({ length: DRAWN_REQUESTS }, () =>
+      randomized(pipelineOf(command.drawRequest(), afterWrites), keys),
+    );
+    let sent = 0;
+    return () => drawn[sent++ % DRAWN_REQUESTS]!();
+  });
   // Without further writes, the last WAITAOF can take a second.
   const loop = { ...load, clients: sockets.length, ignoresStragglers: afterWrites === WAITAOF };
   return await closedLoop(servers, loop, async (client) => {

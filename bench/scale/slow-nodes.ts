@@ -17,38 +17,30 @@ import type { ServerProcess } from "../harness/servers.ts";
 import { untilBalanced, untilReplicated } from "../harness/settling.ts";
 import { median, spreadOf, sum } from "../harness/statistics.ts";
 import { type Measured, takeTurns } from "../harness/turns.ts";
-import { ANY_KEY, fillRedis, loadRedis, numbered, type RedisLoad } from "../load/redis-load.ts";
+import { fillRedis, loadRedis, numbered, type RedisLoad } from "../load/redis-load.ts";
 import { VALUE } from "../load/redis-rows.ts";
+import { LOADS, type LoadName } from "./loads.ts";
 
 const CORE_SHARE = 0.1;
 const KEYS = 100_000;
-const KEY = `key:${ANY_KEY}`;
-/** Nine nodes have eight groups, so seven of eight MSETs span two of them. Three nodes have one group. */
-const COMMANDS = {
-  SET: ["SET", KEY, VALUE],
-  GET: ["GET", KEY],
-  MSET: ["MSET", KEY, VALUE, KEY, VALUE],
-} as const;
-export type CommandName = keyof typeof COMMANDS;
-export const COMMAND_NAMES = Object.keys(COMMANDS) as readonly CommandName[];
 
 const [THREE, CONTROL, NINE] = ["3 nodes", "3×3 nodes", "9 nodes"];
 const CONTROL_GAIN = 3;
 const BASELINE = "baseline, ";
-/** The warm-up ends early after this many requests for each node. */
-const WARM_UP_REQUESTS = 60_000;
+/** The warm-up ends early after this many single commands for each node, or somewhat more pipelined ones. */
+const WARM_UP_COMMANDS = 60_000;
 /** Before each turn, the load runs unmeasured on the slow nodes for this part of a turn. */
 const LEAD_IN = 0.25;
 
 export interface SlowNodesOptions {
-  readonly commands: readonly CommandName[];
+  readonly loads: readonly LoadName[];
   /** For each node. */
   readonly clients: number;
   readonly rounds: number;
   readonly seconds: number;
   readonly warmup: number;
   readonly settleSeconds: number;
-  readonly flags: readonly string[];
+  readonly flags?: readonly string[];
   readonly checkout: string | undefined;
 }
 
@@ -63,7 +55,7 @@ interface Turn {
 
 /** Returns the report. Rejects if the kernel refuses a reservation. */
 export async function measureSlowNodes(options: SlowNodesOptions): Promise<string> {
-  const { flags, checkout, clients, warmup } = options;
+  const { flags = [], checkout, clients, warmup } = options;
   await using stack = new AsyncDisposableStack();
   const start = async (count: number, more?: NodeOptions): Promise<Nodes> =>
     stack.use(await startFlotilla(count, { flags, ...more }));
@@ -89,19 +81,17 @@ export async function measureSlowNodes(options: SlowNodesOptions): Promise<strin
   stack.adopt(getPriority(), (priority) => setPriority(priority));
   setPriority(constants.priority.PRIORITY_HIGHEST);
   tell("writing the keys");
-  if (options.commands.includes("GET")) {
-    for (const nodes of clusters) {
-      using _running = resume(nodes.processes);
-      await fillRedis(nodes, KEYS, (key) => ["SET", numbered("key:", key), VALUE]);
-    }
+  for (const nodes of clusters) {
+    using _running = resume(nodes.processes);
+    await fillRedis(nodes, KEYS, (key) => ["SET", numbered("key:", key), VALUE]);
   }
 
-  const results = await Array.fromAsync(options.commands, async (name) => {
-    const load = { command: COMMANDS[name], keys: KEYS, clients, seconds: options.seconds };
+  const results = await Array.fromAsync(options.loads, async (name) => {
+    const load = { command: { drawRequest: LOADS[name] }, keys: KEYS, clients, seconds: options.seconds };
     tell(`${name}: warming up at full speed`);
     for (const nodes of clusters) {
       using _running = resume(nodes.processes);
-      const operationsMax = WARM_UP_REQUESTS * nodes.ports.length;
+      const operationsMax = (WARM_UP_COMMANDS * nodes.ports.length) / Math.sqrt(LOADS[name]().length);
       await loadRedis(nodes, { ...load, ports: nodes.ports, seconds: warmup, operationsMax });
     }
     return takeTurns(name, sides, options, (side) => measureTurn(side, load));
@@ -155,8 +145,8 @@ function reportOf(results: readonly Measured<Turn>[]): string {
   ]);
   const figures = ["requests/s", "gain", "ratio to baseline"].flatMap((name) => [name, "min to max"]);
   return [
-    tableOf(["command", "cluster", ...figures, "busiest node, %"], rows),
-    tableOf(["command", "error of the control, %", "min to max"], errors),
+    tableOf(["load", "cluster", ...figures, "busiest node, %"], rows),
+    tableOf(["load", "error of the control, %", "min to max"], errors),
     "Each main thread had a tenth of a core. The figures are medians of the rounds; a gain is relative to 3 nodes.",
   ].join("\n\n");
 }
