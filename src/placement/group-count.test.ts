@@ -6,10 +6,13 @@ const NODES_MAX = 30;
 
 test.each([
   [1, 3, 1],
-  [4, 5, 4],
-  [6, 10, 8],
-  [11, 20, 16],
-  [21, 40, 32],
+  [4, 4, 4],
+  [5, 6, 8],
+  [7, 7, 16],
+  [8, 9, 8],
+  [10, 13, 16],
+  [14, 15, 32],
+  [16, 18, 16],
   [41, 300, 64],
 ])("from %i to %i nodes with three replicas, the number of groups is %i", (first, last, groups) => {
   for (const nodes of [first, last]) expect(groupCountFor(nodes, { shards: 64, replicas: 3 })).toBe(groups);
@@ -29,11 +32,15 @@ test.each([1, 2, 3, 5])(
   },
 );
 
-test("with three replicas, the fullest node has at most 1.25 times the mean, and no join adds to it", () => {
+test("with three replicas, the fullest node has at most 1.15 times the mean, and no join adds to it", () => {
   let before = 1;
   for (const [size, { groups, stored }] of grownSpreads(NODES_MAX, { shards: 64, replicas: 3, zones: 1 })) {
     const fullest = Math.max(...stored) / groups;
-    expect(fullest, `${size} nodes`).toBeLessThanOrEqual(Math.min(before, (1.25 * 3) / size));
+    expect(fullest, `${size} nodes`).toBeLessThanOrEqual(Math.min(before, (1.15 * 3) / size));
     before = fullest;
+    const created = createdSpread(size, { shards: 64, replicas: 3, zones: 1 });
+    expect(Math.max(...created.stored) / created.groups, `${size} nodes`).toBeLessThanOrEqual(
+      (1.15 * 3) / size,
+    );
   }
 });

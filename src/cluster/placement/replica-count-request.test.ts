@@ -32,7 +32,7 @@ function dryRun(metadata: ClusterMetadata, replicas: number): string {
 test.each<[string, ClusterMetadata, number, RegExp]>([
   ["more replicas than nodes", THREE, 5, /^$/],
   ["the same number", FIVE, 5, /^$/],
-  ["fewer replicas than nodes", FIVE, 3, /^the cluster will split into 4 Raft groups.* is slower unless/],
+  ["fewer replicas than nodes", FIVE, 3, /^the cluster will split into 8 Raft groups.* is slower unless/],
   ["fewer replicas with auto-split off", WHOLE, 3, /^$/],
   ["fewer replicas in a fixed group", withReplicas(oneGroup(5, 1), 5), 3, /^$/],
   ["a single replica", WHOLE, 1, /^with 1 replica, .* a lost disk loses data\.$/],

@@ -1,6 +1,6 @@
 /**
  * Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits
- * only when it has grown, and only after an operator has asked for splits.
+ * only when its members have changed, and only after an operator has asked for splits.
  */
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
@@ -47,14 +47,18 @@ export function splitChoice(
   isUp: (node: NodeId) => boolean,
 ): SplitChoice {
   const settings = currentSettings(metadata);
-  const running = Object.entries(metadata.nodes)
-    .filter(([id, { state }]) => state === "member" && isUp(nodeId(id)))
-    .map(([id, { replaces }]) => ({ id, replaces }));
-  const counted = withoutReplaced(running)
-    .map(({ id }) => nodeId(id))
+  const members = Object.entries(metadata.nodes)
+    .filter(([, { state }]) => state === "member")
+    .map(([id, { replaces }]) => ({ id: nodeId(id), replaces }));
+  const counted = withoutReplaced(members.filter(({ id }) => isUp(id)))
+    .map(({ id }) => id)
     .sort();
   const nodes = counted.length;
-  const targetGroups = groupCountFor(nodes, settings);
+  // Seven nodes need more groups than eight, but the outage of a node must not cause a split.
+  const targetGroups = Math.min(
+    groupCountFor(nodes, settings),
+    groupCountFor(withoutReplaced(members).length, settings),
+  );
   const none = { nodes, targetGroups, spares: [], down: [], due: [] };
   const groups = groupsOf(metadata.shards);
   if (groups.length === settings.shards) return { ...none, reason: "groupPerShard" };
