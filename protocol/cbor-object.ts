@@ -12,6 +12,8 @@ import { ProtocolError } from "./errors.ts";
 /** Deepest nesting that is accepted. */
 export const OBJECT_DEPTH_MAX = 16;
 
+const KEPT_BYTES_MAX = 16 * 1024 * 1024;
+
 const codec = new Encoder({
   useRecords: false,
   mapsAsObjects: true,
@@ -23,7 +25,11 @@ const codec = new Encoder({
  * `value` as one CBOR item. It must be plain data without cycles. The result is borrowed until the next call.
  */
 export function encodeObject(value: unknown): Uint8Array {
-  return codec.encode(value);
+  const bytes = codec.encode(value);
+  // The encoder would keep its buffer for good.
+  if (bytes.length > KEPT_BYTES_MAX)
+    (codec as unknown as { useBuffer(buffer: Buffer): void }).useBuffer(Buffer.allocUnsafe(8192));
+  return bytes;
 }
 
 /**

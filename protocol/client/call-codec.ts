@@ -3,6 +3,8 @@
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
+import { SHARDS_MAX } from "../limits.ts";
+import { type ShardRange, shardRange } from "../shard-range.ts";
 
 /** The name of a command, then its arguments. */
 type Arguments = readonly Uint8Array[];
@@ -24,6 +26,8 @@ export interface Pipeline {
    */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
   readonly steps: readonly Step[];
+  /** Set in a bundle, which has no steps of its own. */
+  readonly pieces?: readonly Piece[] | undefined;
   /**
    * Set if a step may block, as BLPOP may. The pipeline ends before such a step if it finds nothing, or after
    * it if it is the first. Before level 10, a pipeline with a ticket has only one step.
@@ -49,6 +53,13 @@ export interface Pipeline {
   readonly ageMs?: number | undefined;
   /** The size of the replies at which a leader on another node ends this query. */
   readonly replyBytes?: number | undefined;
+}
+
+/** The steps of a bundle (`bundles.ts`) for the group of these shards. */
+export interface Piece extends ShardRange {
+  /** The number of steps in `commands`, which is an encoded `Pipeline`. */
+  readonly steps: number;
+  readonly commands: Uint8Array;
 }
 
 /** Identifies a client that may block, so that the leader can wake it. */
@@ -175,10 +186,8 @@ function headerBytes(length: number): number {
 }
 
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
-export function encodePipeline(
-  scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, seed, ageMs, replyBytes }: Pipeline,
-): Uint8Array {
+export function encodePipeline(scratch: ByteWriter, pipeline: Pipeline): Uint8Array {
+  const { database, scripts, steps, pieces, ticket, cursor, seed, ageMs, replyBytes } = pipeline;
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
   else {
@@ -193,7 +202,7 @@ export function encodePipeline(
   // The age is recognized by its place after the seed.
   if (seed !== undefined || ageMs !== undefined) scratch.uint(seed ?? 0);
   if (ageMs !== undefined) scratch.uint(ageMs);
-  scratch.bool(wantsScriptKeys);
+  scratch.bool(pipeline.wantsScriptKeys === true);
   if (replyBytes !== undefined) scratch.uint(replyBytes);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
@@ -201,6 +210,11 @@ export function encodePipeline(
     scratch.text(sha);
     if (text === undefined) scratch.nil();
     else scratch.bytes(text);
+  }
+  if (pieces !== undefined) scratch.uint(pieces.length);
+  for (const piece of pieces ?? []) {
+    for (const number of [piece.first, piece.end, piece.steps]) scratch.uint(number);
+    scratch.bytes(piece.commands);
   }
   for (const step of steps) {
     if (isMultiBlock(step)) {
@@ -224,6 +238,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const wantsScriptKeys = reader.bool() || undefined;
   const replyBytes = reader.isUint() ? Math.min(reader.uint(), PIPELINE_REPLY_BYTES_MAX) : undefined;
   const scripts = readArray(reader, readScript);
+  const pieces = reader.isUint() ? readPieces(reader) : undefined;
   const steps: Step[] = [];
   while (reader.remaining > 0) {
     if (!reader.takeNil()) steps.push(readCommand(reader));
@@ -231,7 +246,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   }
   if (steps.length === 0 && (ticket !== undefined || cursor !== undefined))
     reader.refuse("a ticket or cursor without a step");
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, seed, ageMs, replyBytes };
+  return { database, scripts, steps, pieces, ticket, cursor, wantsScriptKeys, seed, ageMs, replyBytes };
 }
 
 export function encodeResult(
@@ -293,6 +308,17 @@ export function decodeResult(bytes: Uint8Array): CallResult {
     messages,
     blocked: { order: reader.uint(), timeoutMs: reader.uint(), args: readList(reader) },
   };
+}
+
+function readPieces(reader: CborReader): Piece[] {
+  const pieces: Piece[] = [];
+  for (let left = reader.uint(); left > 0; left--) {
+    const [first, end] = [reader.uint(), reader.uint()];
+    if (first < (pieces.at(-1)?.end ?? 0) || first >= end || end > SHARDS_MAX)
+      reader.refuse("a piece with invalid shards");
+    pieces.push({ ...shardRange(first, end), steps: reader.uint(), commands: reader.bytes() });
+  }
+  return pieces;
 }
 
 function readTicket(reader: CborReader): Ticket {

@@ -2,6 +2,7 @@
 
 import { BYTES, choice, NODE, orNil, SHARD, TEXT, UINT } from "./body-items.ts";
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
+import { previewSplit } from "./split-preview.ts";
 
 const ping = adminRequest({
   type: 32,
@@ -163,4 +164,13 @@ const activity = adminRequest({
   body: arrayBody("activity", { subject: choice("the subject", ["history", "busiest"]), user: orNil(TEXT) }),
 });
 
-export const NODE_REQUESTS = { ping, topology, status, groupLog, closeSnapshot, redisClients, activity };
+export const NODE_REQUESTS = {
+  ping,
+  topology,
+  status,
+  groupLog,
+  closeSnapshot,
+  redisClients,
+  activity,
+  previewSplit,
+};

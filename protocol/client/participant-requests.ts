@@ -22,6 +22,7 @@ import {
   unionOf,
   type ValueOf,
 } from "./body-items.ts";
+import { SENT_PIECE } from "./bundles.ts";
 import { type AdminKind, adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 import type { RequestContext } from "./request-context.ts";
 
@@ -128,6 +129,33 @@ const readKeys: Omit<AdminKind<ReadKeys, 95, "participant">, "access"> & { reado
 };
 
 /**
+ * Locks the keys that the pieces of a batch name, and runs the pieces without changing any key. The response
+ * is a value: see `PiecesRun`.
+ */
+export interface LockAndRun extends RequestOf<typeof lockAndRun>, RequestContext {}
+const lockAndRun = adminRequest({
+  type: 107,
+  needsShards: true,
+  target: "participant",
+  body: arrayBody("lockAndRun", {
+    /** The group runs nothing unless it has exactly the shards from `shard` to before `end`. */
+    shard: SHARD,
+    end: UINT,
+    id: BATCH_ID,
+    /** The log time and the wall-clock time of the batch. */
+    nowMs: UINT,
+    wallMs: UINT,
+    /** That of the coordinator's group, from which the ids of new collections are counted. */
+    revision: UINT,
+    seed: UINT,
+    /** The limit on the mutations and replies of all pieces. */
+    bytesMax: UINT,
+    pieces: listOf(SENT_PIECE, ITEMS_MAX, "pieces"),
+  }),
+  describe: ({ shard }) => `run of commands in the group of shard ${shard}`,
+});
+
+/**
  * What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may
  * begin another.
  */
@@ -165,9 +193,9 @@ const finishBatch = adminRequest({
   describe: ({ shard }) => `end of a transaction in the group of shard ${shard}`,
 });
 
-export type ParticipantRequest = LockKeys | FinishBatch | ReadKeys;
+export type ParticipantRequest = LockKeys | LockAndRun | FinishBatch | ReadKeys;
 
-export const PARTICIPANT_REQUESTS = { lockKeys, finishBatch, readKeys };
+export const PARTICIPANT_REQUESTS = { lockKeys, lockAndRun, finishBatch, readKeys };
 
 /** The room of a group in which steps that could add data must wait for an eviction. */
 export const NO_ROOM_YET = 1;

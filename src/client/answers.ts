@@ -1,5 +1,8 @@
 /** What the caller of the client library receives for each kind of response. */
+
+import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { ChangePage } from "../../protocol/client/feed-messages.ts";
+import { splitPreviewSchema } from "../../protocol/client/split-preview.ts";
 import type {
   ClientResponse,
   ClusterStatus,
@@ -71,6 +74,9 @@ export const GROUP_LOG = answer<"groupLog", GroupLogStatus>("groupLog", ({ log }
 export const KEYSPACES = answer("keyspaces", ({ keyspaces }) => keyspaces);
 export const JOINED = answer<"joined", JoinedCluster>("joined", ({ cluster }) => cluster);
 /** To rebalance. */
+export const SPLIT_PREVIEW = answer("value", ({ value }) =>
+  splitPreviewSchema(decodeObject(value!), "preview"),
+);
 export const PLACEMENT = answer<"placement", PlacementStatus>("placement", ({ placement }) => placement);
 export const CLUSTER_STATUS = answer<"clusterStatus", ClusterStatus>("clusterStatus", ({ status }) => status);
 /** To ttl. */

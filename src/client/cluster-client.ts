@@ -1,6 +1,7 @@
 import { faultOfConsistency } from "../../protocol/client/consistency.ts";
 import type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
 import { NO_LEADERLESS_REDELIVERY, type SizeLimit } from "../../protocol/client/keyspaces.ts";
+import type { SplitPreview } from "../../protocol/client/split-preview.ts";
 import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 import { isDefaultKeyspace } from "../../protocol/databases.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
@@ -44,6 +45,7 @@ import {
   PONG,
   SIBLINGS,
   type Siblings,
+  SPLIT_PREVIEW,
   TEXT,
   TIME,
   TOPOLOGY,
@@ -618,6 +620,18 @@ export class Client {
     await this.#runner.run(
       { kind: "splitGroup", at: shardId(shard), isForced: true, forwarded: false },
       BOOLEAN,
+      "any",
+    );
+  }
+
+  /**
+   * Returns what `splitGroup` would change, and changes nothing: the data on each node, and the commands of
+   * the last minute that would span groups. It assumes that the first split turns automatic splits on.
+   */
+  previewSplit(shard: number): Promise<SplitPreview> {
+    return this.#runner.run(
+      { kind: "previewSplit", at: shardId(shard), isLocal: false },
+      SPLIT_PREVIEW,
       "any",
     );
   }

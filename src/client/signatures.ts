@@ -209,6 +209,7 @@ export const SIGNATURES = {
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
   splitGroup: { shard },
+  previewSplit: { shard },
   setAutoSplit: { isOn },
   setReplicas: { replicas: integer(1, REPLICAS_MAX), options: optionsOf({ dryRun: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },

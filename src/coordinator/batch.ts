@@ -1,3 +1,4 @@
+import { ByteWriter } from "../../protocol/cbor.ts";
 import {
   isKeyNeed,
   type KeyNeed,
@@ -6,15 +7,17 @@ import {
 } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
+import { encodeMutations } from "../../protocol/log/mutations.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DraftCache } from "../data/draft-cache.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { WORK } from "../time/kinds.ts";
-import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
+import { type CoordinatorDependencies, type CoordinatorStats, fetchedBytesMax } from "./dependencies.ts";
 import { FetchedKeys } from "./fetched-keys.ts";
-import { Fetcher } from "./fetcher.ts";
+import { Fetcher, PROGRESS_BYTES } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
 import type { KeyMap } from "./key-map.ts";
 import { guessesAfter } from "./key-search.ts";
@@ -41,6 +44,38 @@ export interface BatchContext {
   readonly isOver: () => boolean;
 }
 
+/** What a batch that is ready has to log, and to tell its participants and clients. */
+export interface Decision {
+  /** If there are none, the batch is aborted. */
+  readonly answers: readonly Answer[];
+  /** The requests that are left for a later batch. */
+  readonly postponed: readonly PendingRequest[];
+  /** The shards that may hold locks: those that take part in the commit, and those that get an abort. */
+  readonly shards: readonly ShardId[];
+  readonly unused: readonly ShardId[];
+  /** Those of them that have timed out. */
+  readonly silent: ReadonlySet<ShardId>;
+  readonly mutations: Uint8Array;
+  /** The same mutations by group, if they are at hand. See `Finisher.add`. */
+  readonly parts: Map<string, Uint8Array> | undefined;
+  readonly waits: readonly KeyWait[];
+  /** The least log time of the commit, and the least revision of the coordinator's group after it. */
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+export interface Answer {
+  readonly pending: PendingRequest;
+  readonly response: WriteResponse;
+  readonly steps: number;
+  /** See `Trial.reports`. */
+  readonly reports: readonly (() => void)[];
+  /** Some keys that were locked for the request, for `doctor`. */
+  readonly keys: (() => readonly Uint8Array[]) | undefined;
+}
+
+const scratch = new ByteWriter();
+
 /**
  * After this many rounds, a batch commits what it has, so that one request cannot delay the others for long.
  */
@@ -56,6 +91,12 @@ const ROUND_SHARE = 1 / 10;
 const BATCH_SHARE = 2 / 5;
 /** The same if none do. Others may still wait for its locks. */
 const UNCONTESTED_BATCH_SHARE = 4 / 5;
+/** A step that is still receiving much data after this share of that time makes the node pause. */
+const UNPAUSED_SHARE = 1 / 5;
+/** A round has made progress if it has increased the fetched data by this share. */
+const PROGRESS_SHARE = 1 / 8;
+/** A step gets whole collections of up to this many times the size that it has read. */
+const WHOLE_FACTOR = 64;
 
 /**
  * Brings a batch to the point where it can be committed: its requests have run in order, and all that they
@@ -71,9 +112,8 @@ const UNCONTESTED_BATCH_SHARE = 4 / 5;
  */
 export class CoordinatorBatch {
   readonly runs: Runs;
-  readonly fetcher: Fetcher;
-  /** The requests that are left for a later batch. */
-  readonly postponed: PendingRequest[] = [];
+  readonly #fetcher: Fetcher;
+  readonly #postponed: PendingRequest[] = [];
   readonly #context: BatchContext;
   readonly #id: BatchId | UnlockedView;
   readonly #keys: FetchedKeys;
@@ -95,23 +135,36 @@ export class CoordinatorBatch {
       requests.some(({ request }) => request.isNoTouch === true),
     );
     this.runs = new Runs(deps, machine, this.#keys);
-    this.fetcher = new Fetcher(deps, id, this.#keys, silentMs);
+    this.#fetcher = new Fetcher(deps, id, this.#keys, silentMs);
   }
 
-  /** The least log time of the commit. */
-  get timeMs(): number {
-    return Math.max(this.runs.nowMs, this.fetcher.timeMs);
-  }
-
-  get waits(): readonly KeyWait[] {
-    const shards = this.#context.deps.shards();
-    return this.runs.list.flatMap(({ trial }) =>
-      trial.waits.map((wait) => ({ ...wait, shard: shardOfSlot(slotOf(wait.key), shards) })),
-    );
+  async decide(): Promise<Decision> {
+    await this.prepare();
+    const { runs } = this;
+    const { host, shards } = this.#context.deps;
+    host.work.keepAlive();
+    host.work.expect(runs.list.reduce((sum, { bytes }) => sum + bytes, 0));
+    return {
+      answers: runs.list.map(({ pending, response, steps, trial }) => {
+        const keys = (): Uint8Array[] => this.#keysOf(pending);
+        return { pending, response, steps, reports: trial.reports, keys };
+      }),
+      postponed: this.#postponed,
+      shards: [...this.#fetcher.shards],
+      unused: [],
+      silent: this.#fetcher.silent,
+      mutations: encodeMutations(scratch, runs.mutations),
+      parts: undefined,
+      waits: runs.list.flatMap(({ trial }) =>
+        trial.waits.map((wait) => ({ ...wait, shard: shardOfSlot(slotOf(wait.key), shards()) })),
+      ),
+      timeMs: Math.max(runs.nowMs, this.#fetcher.timeMs),
+      revision: runs.revision,
+    };
   }
 
   /** The keys that were locked for a request, declared or not. The receipt of a pop is left out. */
-  keysOf(pending: PendingRequest): Uint8Array[] {
+  #keysOf(pending: PendingRequest): Uint8Array[] {
     const guessed = this.#guesses.flatMap(([owner, keys]) => (owner === pending ? [...keys.values()] : []));
     return [...pending.declared, ...new Set([...pending.search.found, ...guessed])].flatMap((need) =>
       isKeyNeed(need) && need.keyspace === pending.request.keyspace ? [need.key] : [],
@@ -135,25 +188,35 @@ export class CoordinatorBatch {
     const { runs } = this;
     const startedMs = host.runningMs;
     const isShared = this.#requests.length > 1 || hasSeveralSteps(this.#requests[0]!);
+    runs.isShared = isShared;
+    // The requests that wait for a large step must not time out, just as in one group.
+    this.#fetcher.onProgress = () => {
+      const isSlow = host.runningMs >= startedMs + deps.timings.waitMs * UNPAUSED_SHARE;
+      if (isSlow && !isShared) host.work.expect(Number.POSITIVE_INFINITY);
+    };
     await this.#fetch(this.#requests.map(({ declared, search }) => declared.concat(search.found)));
     this.#setTime();
     for (let round = 1; !isOver(); round++) {
       const roundStartedMs = host.runningMs;
+      const { bytes, usedBytes } = this.#keys;
       await this.#runRemaining(guessesAfter(isShared ? round - 1 : (this.#requests[0]?.search.rounds ?? 0)));
       const firstRun = runs.list[0];
       await this.#fetchMisses();
       if (runs.list.length === this.#requests.length) return;
+      const first = this.#requests[0]!;
+      if (!isShared) await this.#fetchWhole(first.search.isLong, this.#keys.usedBytes - usedBytes);
       const nowMs = host.runningMs;
       const roundMs = nowMs - roundStartedMs;
-      const first = this.#requests[0]!;
+      const hasProgressed = this.#keys.bytes - bytes >= Math.max(PROGRESS_BYTES, bytes * PROGRESS_SHARE);
       const found = firstRun?.pending === first ? [...firstRun.misses.guesses.values()] : [];
-      if (runs.list.length === 0) first.search.addRound(roundMs, found);
+      if (runs.list.length === 0) first.search.addRound(hasProgressed ? 0 : roundMs, found);
       const isTimeUp = nowMs + roundMs - startedMs >= this.#durationMsMax(isShared);
-      if (!isShared) this.#limitStep(first, roundMs);
+      if (!isShared) this.#limitStep(first, hasProgressed ? 0 : roundMs);
       // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or
       // scans.
       const ends = isShared
         ? isTimeUp ||
+          this.#requests[runs.list.length]?.search.isLong ||
           round >= SHARED_ROUNDS_MAX ||
           this.#keys.bytes > this.#context.deps.backlog.queuedBytesMax
         : isTimeUp && found.length > 0 && this.#keys.exhausted === undefined;
@@ -162,6 +225,22 @@ export class CoordinatorBatch {
       break;
     }
     this.#postponeRemaining();
+  }
+
+  /**
+   * A step that has read much probably reads its collections to their ends. Fetching those without a run in
+   * between takes one round trip for each level of their trees.
+   */
+  async #fetchWhole(isLong: boolean, usedBytes: number): Promise<void> {
+    const { deps, isOver } = this.#context;
+    const keys = this.#keys;
+    if (!isLong && usedBytes < PROGRESS_BYTES) return;
+    const limit = fetchedBytesMax(deps);
+    const bytesMax = isLong ? limit : Math.min(limit, WHOLE_FACTOR * usedBytes);
+    for (let before = -1; keys.bytes > before && !isOver(); ) {
+      before = keys.bytes;
+      await this.#fetcher.fetch(keys.remainingPages(bytesMax));
+    }
   }
 
   #durationMsMax(isShared: boolean): number {
@@ -179,7 +258,7 @@ export class CoordinatorBatch {
     await this.#fetch(runs.list.map(({ misses }) => [...misses.guesses.values(), ...misses.others]));
     // A reader may have seen such a key expired, and the batch may have seen what that reader has written
     // since.
-    if (this.fetcher.timeMs > runs.nowMs && this.#keys.expiresUntil(this.fetcher.timeMs)) this.#setTime();
+    if (this.#fetcher.timeMs > runs.nowMs && this.#keys.expiresUntil(this.#fetcher.timeMs)) this.#setTime();
     const unconfirmed = runs.list.findIndex(({ misses }) => !this.#keys.confirms(misses));
     if (unconfirmed >= 0) runs.truncate(unconfirmed);
   }
@@ -187,7 +266,7 @@ export class CoordinatorBatch {
   /** The time stays fixed while it can, because a script may derive the names of keys from it. */
   #setTime(): void {
     const { clockMs, wallMs } = this.#context.replica.currentTime();
-    this.runs.setTime(Math.max(clockMs, this.fetcher.timeMs), wallMs);
+    this.runs.setTime(Math.max(clockMs, this.#fetcher.timeMs), wallMs);
   }
 
   async #runRemaining(guessesMax: number): Promise<void> {
@@ -207,7 +286,7 @@ export class CoordinatorBatch {
       if (pending.request.kind === "call")
         pending.request = queue.stalePops.review(pending.request, pending.startedMs, clock.nowMs());
       if (!time.run(WORK.writes, () => runs.add(pending, guessesMax)))
-        this.postponed.push(...this.#requests.splice(index, 1));
+        this.#postponed.push(...this.#requests.splice(index, 1));
       if (clock.nowMs() >= endMs) break;
     }
     runs.undoVariables();
@@ -230,32 +309,33 @@ export class CoordinatorBatch {
     const wanted = missing.filter((_, index) => behind[index] === undefined).flat();
     if (wanted.length > 0) {
       stats.rounds++;
-      await this.fetcher.fetch(wanted.concat(keys.readAhead(wanted)));
+      await this.#fetcher.fetch(wanted.concat(keys.readAhead(wanted)));
     }
     for (let index = missing.length - 1; index >= 0; index--) {
-      const silent = missing[index]!.find((need) => this.fetcher.silent.has(need.shard) && !keys.has(need));
+      const silent = missing[index]!.find((need) => this.#fetcher.silent.has(need.shard) && !keys.has(need));
       const awaited = behind[index] ?? silent?.shard;
       if (awaited === undefined) continue;
       const pending = this.#requests.splice(index, 1)[0]!;
       pending.awaited = awaited;
       if (silent !== undefined) pending.delays++;
-      this.postponed.push(pending);
+      this.#postponed.push(pending);
       this.runs.truncate(index);
     }
   }
 
   /** Makes the next run of a step fail if it needs more although it has reached a limit. */
   #limitStep({ search, startedMs }: PendingRequest, roundMs: number): void {
-    const { host, timings, backlog } = this.#context.deps;
+    const { host, timings } = this.#context.deps;
+    const bytesMax = fetchedBytesMax(this.#context.deps);
     // A further round would need a run after it, and the request may have waited for other batches.
     const isLate = startedMs <= host.time.pauses.startedBefore(PATIENCE * timings.waitMs) + 2 * roundMs;
-    if (this.#keys.bytes > backlog.queuedBytesMax)
-      this.#keys.exhausted = exceededLimit(`may read at most ${backlog.queuedBytesMax} bytes`);
+    if (this.#keys.bytes > bytesMax)
+      this.#keys.exhausted = exceededLimit(`may read at most ${bytesMax} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)
       this.#keys.exhausted = exceededLimit(`must find its keys within ${timings.waitMs} ms`);
   }
 
   #postponeRemaining(): void {
-    this.postponed.push(...this.#requests.splice(this.runs.list.length));
+    this.#postponed.push(...this.#requests.splice(this.runs.list.length));
   }
 }

@@ -172,7 +172,9 @@ export class Coordinator {
    * locks, because the request that releases the locks also registers the waiting client with each group.
    */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
-    return request.kind === "query" && pipelineOf(request).ticket === undefined;
+    if (request.kind !== "query") return false;
+    const { ticket, pieces } = pipelineOf(request);
+    return ticket === undefined && pieces === undefined;
   }
 
   #unlockedReads(replica: Replica): UnlockedReads {

@@ -23,6 +23,8 @@ export interface CoordinatorDependencies {
   readonly send: (request: ParticipantRequest, sink: ReplySink) => void;
   readonly runner: CommandRunner;
   readonly stepLimits: () => StepLimits;
+  /** Whether all nodes can store and finish the commit of a step above `LOWEST_LIMITS`. */
+  readonly commitsLargeSteps: () => boolean;
   readonly timings: {
     /** After this long without a response from a group, the requests that do not need it go ahead. */
     readonly silentMs: number;
@@ -42,6 +44,11 @@ export interface CoordinatorDependencies {
   };
   /** The node must stop. */
   readonly fail: (error: Error) => void;
+}
+
+/** How many bytes a step may fetch. It reads more than it writes, as ZINTERSTORE does. */
+export function fetchedBytesMax({ backlog, stepLimits }: CoordinatorDependencies): number {
+  return Math.max(backlog.queuedBytesMax, 4 * stepLimits().stepBytesMax);
 }
 
 /** Counters since the start of the node, and the backlog of the last minute. */

@@ -91,6 +91,8 @@ export class FetchedKeys implements StoredKeys {
   /** Once it is set, a miss aborts its step with this message. */
   exhausted: string | undefined;
   bytes = 0;
+  /** The size of the pages that runs have read. */
+  usedBytes = 0;
   /**
    * A group counts each key that it returns as used. If the batch has a request with NO-TOUCH, it asks the
    * groups not to, and collects here the keys that do count.
@@ -223,6 +225,16 @@ export class FetchedKeys implements StoredKeys {
     return [...this.#valuesAhead(missed), ...this.#pagesAhead(missed)];
   }
 
+  /** The unfetched pages whose numbers are known, of the collections that fit into `bytesMax` as a whole. */
+  remainingPages(bytesMax: number): Need[] {
+    let bytesLeft = bytesMax;
+    return [...this.#collections.values()].flatMap((collection) => {
+      if (collection.bytes > bytesLeft) return [];
+      bytesLeft -= collection.bytes;
+      return collection.remaining().filter((need) => !this.#unreadable.has(nameOf(need)));
+    });
+  }
+
   /**
    * A run ends at the first value that it misses. So the second round with such a miss fetches all values.
    */
@@ -257,7 +269,9 @@ export class FetchedKeys implements StoredKeys {
 
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
     const collection = this.#collectionOf({ shard, keyspace }, id);
-    return collection.pages.get(page) ?? this.#miss(collection.needOf(page));
+    const bytes = collection.pages.get(page) ?? this.#miss(collection.needOf(page));
+    this.usedBytes += bytes.length;
+    return bytes;
   }
 
   readonly findPage = this.getPage;

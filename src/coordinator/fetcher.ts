@@ -10,7 +10,7 @@ import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import type { Work } from "../data/work-meter.ts";
-import type { CoordinatorDependencies } from "./dependencies.ts";
+import { type CoordinatorDependencies, fetchedBytesMax } from "./dependencies.ts";
 import { type FetchedKeys, nameOf } from "./fetched-keys.ts";
 import { KeyMap } from "./key-map.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
@@ -23,6 +23,9 @@ import { UnlockedView } from "./unlocked-view.ts";
 const NEEDS_MAX = 4096;
 const KEY_BYTES_MAX = 1024 * 1024;
 
+/** A response or round that adds this much is progress, and not a search for single keys or pages. */
+export const PROGRESS_BYTES = 64 * 1024;
+
 /** Locks and fetches what one batch needs, from all groups in parallel. */
 export class Fetcher {
   /** The shards that were sent a request, and so may hold locks. */
@@ -31,6 +34,8 @@ export class Fetcher {
   readonly silent = new Set<ShardId>();
   /** The latest log time that a participant has reported. The commit must not be dated earlier. */
   timeMs = 0;
+  /** Called after each large response. */
+  onProgress: (() => void) | undefined;
   readonly #deps: CoordinatorDependencies;
   readonly #id: BatchId | UnlockedView;
   readonly #keys: FetchedKeys;
@@ -73,7 +78,7 @@ export class Fetcher {
    * data last arrived or, if none has, at which fetching began.
    */
   async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
-    const isFull = this.#keys.bytes > this.#deps.backlog.queuedBytesMax;
+    const isFull = this.#keys.bytes > fetchedBytesMax(this.#deps);
     const allowed = needs.filter(
       ({ kind, shard }) => !this.silent.has(shard) && (!isFull || kind === "shard"),
     );
@@ -106,7 +111,9 @@ export class Fetcher {
     // A retry would meet the same damage. The lock of a shard reads nothing, and no run may do without it.
     if (error?.error === "INTERNAL" && needs.some(({ kind }) => kind !== "shard"))
       return await this.#isolate(needs, error);
+    const { bytes } = this.#keys;
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
+    if (this.#keys.bytes >= bytes + PROGRESS_BYTES) this.onProgress?.();
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, host.runningMs);
     if (host.runningMs - progressMs >= this.#silentMs) return this.#giveUp(rest);

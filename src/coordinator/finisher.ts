@@ -19,7 +19,8 @@ export interface Outcome extends CommitRecord {
 /** An outcome that some participants have not acknowledged yet. */
 interface Finish {
   readonly record: Outcome;
-  readonly mutations: readonly Mutation[];
+  /** Decoded once `parts` lacks a group. */
+  mutations: readonly Mutation[] | undefined;
   /** The encoded mutations for each group, cached for retries. The key lists the group's shards: "4,5,6". */
   readonly parts: Map<string, Uint8Array>;
   /** The shards that have not acknowledged the outcome. */
@@ -101,14 +102,13 @@ export class Finisher {
     return undefined;
   }
 
-  add(record: Outcome, silent = NO_SHARDS): void {
-    this.#deps.host.work.keepAlive();
-    const mutations = decodeMutations(record.mutations);
+  /** `parts` may hold the record's mutations for some groups already: see `Finish.parts`. */
+  add(record: Outcome, silent = NO_SHARDS, parts = new Map<string, Uint8Array>()): void {
     const sinceMs = this.#deps.host.runningMs;
     this.#finishes.push({
       record,
-      mutations,
-      parts: new Map(),
+      mutations: undefined,
+      parts,
       due: new Set(record.shards),
       inFlight: new Set(),
       silent,
@@ -156,6 +156,7 @@ export class Finisher {
     const name = shards.join();
     if (!parts.has(name)) {
       this.#deps.host.work.keepAlive();
+      finish.mutations ??= decodeMutations(record.mutations);
       const own = finish.mutations.filter(({ shard }) => listed.has(shard));
       parts.set(name, encodeMutations(scratch, own));
     }

@@ -1,10 +1,8 @@
-import { ByteWriter } from "../../protocol/cbor.ts";
 import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { Term } from "../../protocol/ids.ts";
 import { type BatchCommand, type BatchId, compareBatchIds } from "../../protocol/log/batch-commands.ts";
-import { encodeMutations } from "../../protocol/log/mutations.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { shardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { DraftCache } from "../data/draft-cache.ts";
@@ -12,18 +10,18 @@ import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import type { CoordinatorWrite } from "../replica/write/group-write.ts";
 import { notLeader } from "../replica/write/write-queue.ts";
-import { type BatchContext, CoordinatorBatch } from "./batch.ts";
+import { type Answer, type BatchContext, CoordinatorBatch } from "./batch.ts";
+import { BundleBatch } from "./bundle-batch.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { abortOf, Finisher } from "./finisher.ts";
 import type { KeptWaits } from "./kept-waits.ts";
-import { type PendingRequest, RequestQueue } from "./request-queue.ts";
+import { type PendingRequest, piecesOf, RequestQueue } from "./request-queue.ts";
 
 /**
- * The size limit of all stored commit records, which must fit into the 64 MiB header of a snapshot. A batch's
- * record is stored until all participants have applied the batch. Above the limit, no new batch starts.
+ * A batch's commit record is stored until all participants have applied the batch. While the records exceed
+ * this size, no new batch starts, because they must fit into the head of a snapshot.
  *
- * One unavailable group cannot stop the coordinator in this way: at most two records wait for that group,
- * which is too little to reach the limit.
+ * At most two records wait for an unavailable group, so only that of a large step can stop the coordinator.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const DRAFT_CACHE_BYTES = 4 * 1024 * 1024;
@@ -37,8 +35,6 @@ const READ_FAILED = errorResponse(
   "UNAVAILABLE",
   "the coordinator lost its leadership before a majority confirmed this read",
 );
-
-const scratch = new ByteWriter();
 
 /**
  * One term of office of the coordinator. It begins by logging the command `start`, which gives it a number
@@ -183,72 +179,66 @@ export class Generation {
    */
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
-    const batch = new CoordinatorBatch(this.#context, id, requests);
+    const Batch = piecesOf(requests[0]!) === undefined ? CoordinatorBatch : BundleBatch;
     const takenMs = this.#deps.env.clock.nowMs();
-    await batch.prepare();
-    this.#queue.putBack(batch.postponed);
+    const decision = await new Batch(this.#context, id, requests).decide();
+    const { answers, shards, silent, mutations, timeMs, revision } = decision;
+    this.#queue.putBack(decision.postponed);
     this.#queue.returnLate(takenMs);
     if (this.#isOver) this.#queue.failAll(notLeader());
-    const { runs, fetcher } = batch;
-    for (const { pending } of runs.list) this.#queue.executed(pending);
-    const shards = [...fetcher.shards];
-    if (runs.list.length === 0) {
+    for (const { pending } of answers) this.#queue.executed(pending);
+    if (decision.unused.length > 0) this.finisher.add(abortOf(id, decision.unused), silent);
+    if (answers.length === 0) {
       stats.aborts++;
-      this.finisher.add(abortOf(id, shards), fetcher.silent);
+      this.finisher.add(abortOf(id, shards), silent);
       return false;
     }
-    const completions = runs.list
+    const completions = answers
       .filter(({ pending }) => pending.stamp.session !== 0 && pending.remembered === undefined)
       .map(({ pending, response }) => ({ shard: COORDINATOR_SHARD, stamp: pending.stamp, response }));
-    this.#deps.host.work.keepAlive();
-    const commit = {
-      kind: "commit",
-      id,
-      shards,
-      mutations: encodeMutations(scratch, runs.mutations),
-      isStrict: true,
-    } as const;
+    const commit = { kind: "commit", id, shards, mutations, isStrict: true } as const;
     // Remember the clients that block in this batch, for example in BLPOP. A generation that has ended must
     // not call `add`, which could discard the blocked clients of a batch that the next generation is
     // committing.
-    if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
-    const error = await this.#log(
-      [...this.#forget(), commit],
-      { timeMs: batch.timeMs, revision: runs.revision, completions },
-      () => runs.list.some(({ pending }) => pending.sink.isPatient?.(pending.requestId)),
+    if (!this.#isOver) this.#waits.add(id, decision.waits, this.#machine.commits.records);
+    const error = await this.#log([...this.#forget(), commit], { timeMs, revision, completions }, () =>
+      answers.some(({ pending }) => pending.sink.isPatient?.(pending.requestId)),
     );
     if (error !== undefined) {
       stats.aborts++;
-      for (const { request, sink, requestId } of runs.list.map(({ pending }) => pending))
+      for (const { request, sink, requestId } of answers.map(({ pending }) => pending))
         sink.reply(requestId, request.kind === "query" && error.error === "TIMEOUT" ? READ_FAILED : error);
       return false;
     }
-    this.#count(batch);
+    this.#count(answers);
     // Hand the batch's commit record to the finisher, which sends the record to the participants. If the
     // record is missing, a snapshot from a new leader has replaced this replica's state, and that leader
     // finishes the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
-    if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
-    for (const { pending, response, trial } of runs.list) {
-      for (const report of trial.reports) report();
+    if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), silent, decision.parts);
+    for (const { pending, response, reports } of answers) {
+      for (const report of reports) report();
       pending.sink.reply(pending.requestId, response);
     }
     return true;
   }
 
   /** Adds a committed batch to the statistics and the samples. */
-  #count(batch: CoordinatorBatch): void {
+  #count(answers: readonly Answer[]): void {
     const { env, sampler } = this.#deps;
     const { stats } = this.#context;
-    const { list } = batch.runs;
     let count = 0;
-    for (const { pending, steps } of list) {
+    for (const { pending, steps, keys } of answers) {
       count += steps;
-      if (sampler.isDue()) sampler.record(pending.request.keyspace, batch.keysOf(pending));
+      if (keys !== undefined && sampler.isDue()) sampler.record(pending.request.keyspace, keys());
     }
     stats.batches++;
     stats.steps += count;
-    stats.backlog.batchCommitted(count + this.#queue.length, list[0]!.pending.startedMs, env.clock.nowMs());
+    stats.backlog.batchCommitted(
+      count + this.#queue.length,
+      answers[0]!.pending.startedMs,
+      env.clock.nowMs(),
+    );
   }
 
   /**

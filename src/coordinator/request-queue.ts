@@ -1,3 +1,4 @@
+import type { Piece } from "../../protocol/client/call-codec.ts";
 import {
   type AtomicRequest,
   BATCH_WEIGHT_MAX,
@@ -69,12 +70,12 @@ export interface PendingRequest {
  */
 export const PATIENCE = 1.8;
 const BATCH_REQUESTS_MAX = 256;
+/** What a byte of a bundle counts. The groups share the work of such a batch, so it may be larger. */
+const BUNDLE_WEIGHT = 1 / 2;
 /**
- * Replicas could not lock and write more keys of one step within the request timeout. The limit grows with a
- * timeout above the default. It does not apply to a coordinator without other voters, whose steps are several
- * times faster.
+ * A step may name as many keys as a long step may change, or more with a long request timeout. The limit does
+ * not apply to a coordinator without other voters.
  */
-const STEP_KEYS_MAX = 100_000;
 const STEP_KEYS_PER_WAIT_MS = 40;
 
 const NO_TOKENS: readonly string[] = [];
@@ -90,6 +91,11 @@ const NOT_EXECUTED = errorResponse(
 /** The message for a step that exceeds a limit of the coordinator. */
 export function exceededLimit(limit: string): string {
   return `a step across Raft groups ${limit}; nothing was changed. Divide the work, or give its keys the same {hash tag}`;
+}
+
+/** Returns `undefined` if the request is no bundle. */
+export function piecesOf({ request }: Pick<PendingRequest, "request">): readonly Piece[] | undefined {
+  return (request as LocalCall).pipeline?.pieces;
 }
 
 export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): boolean {
@@ -230,7 +236,9 @@ export class RequestQueue {
     return taken;
   }
 
-  /** A batch ends with the request that reaches one of its limits. */
+  /**
+   * A batch ends with the request that reaches one of its limits. It has either bundles or other requests.
+   */
   #take(sessions: GroupSessions, admitsAlone: boolean): PendingRequest[] {
     const taken: PendingRequest[] = [];
     const stamps = new Set<string>();
@@ -240,6 +248,8 @@ export class RequestQueue {
       const { stamp } = pending;
       if (taken.length >= BATCH_REQUESTS_MAX || weight >= BATCH_WEIGHT_MAX) return false;
       if (pending.notBeforeMs > nowMs) return false;
+      const isBundle = piecesOf(pending) !== undefined;
+      if (taken.length > 0 && isBundle !== (piecesOf(taken[0]!) !== undefined)) return false;
       if (taken[0]?.isAlone || (pending.isAlone && (taken.length > 0 || !admitsAlone))) return false;
       // A second attempt waits for the next batch, and then finds the response of the first.
       const name = `${stamp.session} ${stamp.sequence}`;
@@ -259,7 +269,7 @@ export class RequestQueue {
           pending.request = withoutPop(pending.request);
       }
       stamps.add(name);
-      weight += weightOf(pending.bytes, pending.declared.length);
+      weight += isBundle ? pending.bytes * BUNDLE_WEIGHT : weightOf(pending.bytes, pending.declared.length);
       taken.push(pending);
       return true;
     });
@@ -352,8 +362,8 @@ export class RequestQueue {
   }
 
   #refusalOf(needs: readonly KeyNeed[]): ErrorResponse | undefined {
-    const { host, timings } = this.#deps;
-    const keysMax = Math.max(STEP_KEYS_MAX, STEP_KEYS_PER_WAIT_MS * timings.waitMs);
+    const { host, stepLimits, timings } = this.#deps;
+    const keysMax = Math.max(stepLimits().mutationsMax, STEP_KEYS_PER_WAIT_MS * timings.waitMs);
     if (needs.length <= keysMax || this.#replica.members.voters.length === 1) return undefined;
     const distinct = new KeyMap<KeyNeed>();
     for (const need of needs) {

@@ -15,6 +15,7 @@ import { copiedValue } from "../data/responses.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { KeyLayout } from "../replica/group-scope.ts";
+import { HEAD_BYTES_MAX, SESSIONS_BYTES_MAX } from "../replica/snapshot/snapshot-head.ts";
 import { holdsReceipts } from "../replica/state/hidden-keyspaces.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { loggedBytesOf } from "../replica/write/compact-mutations.ts";
@@ -22,11 +23,11 @@ import { needsRoom } from "../replica/write/group-write.ts";
 import { Overlay } from "../replica/write/overlay.ts";
 import { FULL_EDITED_BYTES, FULL_LOGGED_BYTES } from "../replica/write/write-sizes.ts";
 import { WriteTransaction } from "../replica/write/write-transaction.ts";
-import type { CoordinatorDependencies } from "./dependencies.ts";
+import { type CoordinatorDependencies, fetchedBytesMax } from "./dependencies.ts";
 import type { FetchedKeys } from "./fetched-keys.ts";
 import { Misses } from "./misses.ts";
 import { ReplayedClock } from "./replayed-clock.ts";
-import type { PendingRequest } from "./request-queue.ts";
+import { hasSeveralSteps, type PendingRequest } from "./request-queue.ts";
 
 /**
  * Requests whose keyspace must evict keys first are retried at multiples of this time. So they share a batch,
@@ -52,6 +53,8 @@ export interface Run {
   readonly repeatsFrom: number;
   /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
   readonly share: number;
+  /** About how much the run adds to the commit. */
+  readonly bytes: number;
   readonly steps: number;
   /**
    * The latest time that the command TIME has returned in this batch so far. The next run starts from it, so
@@ -69,18 +72,19 @@ const MUTATION_BYTES = 80;
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;
 /**
- * The maximum size of one request's writes and response. The whole batch must fit into one network frame, so
- * this leaves room for the requests before it.
+ * The maximum size of one request's writes and response, unless it is a single step. The whole batch then
+ * fits into a frame of ordinary size.
  */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
 /**
  * The same for a pop with a receipt, which must be able to take the largest element from the longest key.
- * Half of these bytes are the response, which is not sent to the participants. The whole batch still fits
- * into one log entry.
+ * Half of these bytes are the response, which is not sent to the participants.
  */
 const POP_BYTES_MAX = 2 * VALUE_BYTES_MAX + 7 * KEY_BYTES_MAX + 4096;
-
-const ONE_GROUP = ". The limit is higher if all keys have the same {hash tag}";
+/**
+ * The same for a single step. It must fit into the head of a snapshot, beside the records of earlier batches.
+ */
+const STEP_BYTES_MAX = HEAD_BYTES_MAX - SESSIONS_BYTES_MAX - 48 * 1024 * 1024;
 
 const scratch = new ByteWriter();
 
@@ -100,7 +104,6 @@ export class Runs {
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
   readonly #layout: KeyLayout;
-  readonly #limits: StepLimits;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
   /**
@@ -112,6 +115,8 @@ export class Runs {
     | undefined;
   /** Whether the keys were fetched without locks. If so, no run is final until `confirm` is called. */
   isProvisional = false;
+  /** Whether the batch has several requests. */
+  isShared = false;
   #hasUndoneChanges = false;
 
   constructor(
@@ -124,8 +129,6 @@ export class Runs {
     this.#keys = keys;
     this.#overlay = new Overlay(keys, deps.host.time.charge);
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
-    // A larger value must undo its whole step, and not fail as one command of a transaction.
-    this.#limits = { ...LOWEST_LIMITS, bulkBytesMax: deps.stepLimits().bulkBytesMax, remedy: ONE_GROUP };
     this.#layout = { shards: widthOf(keys.shards), slotOfKeyspace: () => undefined };
     this.#revision = BATCH_REVISIONS + machine.data.revision;
   }
@@ -213,11 +216,12 @@ export class Runs {
         this.#firstInDoubt ??= { undo, index, misses };
       },
       stepEnded: (): void => void steps++,
+      admitsLongRun: (): "first" | "again" | undefined => this.#admitsLongRun(pending, misses),
     };
     this.#keys.misses = misses;
     const fullShards = this.#keys.fullShardsIn(request.keyspace);
     const policy = {
-      limits: this.#limits,
+      limits: this.#limitsOf(pending),
       roomBytes,
       onRefusal: fullShards && (() => void trial.reports.push(() => this.#deps.refused(request.keyspace))),
       fullShards,
@@ -232,7 +236,7 @@ export class Runs {
         refusal ??
         this.#machine.gate.validate(request.keyspace) ??
         this.#execute(pending, trial);
-      bytes = this.#measure(response, trial);
+      bytes = this.#measure(response, trial, this.#isLarge(pending));
     } catch (error) {
       response = failureResponse(error, this.#deps.env.log);
       trial.waits.length = 0;
@@ -255,6 +259,7 @@ export class Runs {
       start,
       repeatsFrom,
       share,
+      bytes,
       steps,
       latestWallMs: clock.latestMs,
     });
@@ -290,6 +295,30 @@ export class Runs {
     return this.list.find(({ misses }) => this.#keys.confirms(misses));
   }
 
+  /** The steps of a pipeline keep the lowest limits. Its sender repeats a step that exceeds them alone. */
+  #isLarge(pending: PendingRequest): boolean {
+    return "commands" in pending.request && !hasSeveralSteps(pending) && this.#deps.commitsLargeSteps();
+  }
+
+  #limitsOf(pending: PendingRequest): StepLimits {
+    const limits = this.#deps.stepLimits();
+    // A larger value must undo its whole step, and not fail as one command of a transaction.
+    return this.#isLarge(pending) ? limits : { ...LOWEST_LIMITS, bulkBytesMax: limits.bulkBytesMax };
+  }
+
+  /**
+   * A long run should be the last one. So a step first gets its collections whole, and a batch of its own.
+   */
+  #admitsLongRun(pending: PendingRequest, misses: Misses): "first" | "again" | undefined {
+    if (hasSeveralSteps(pending) || misses.errors > 0) return undefined;
+    if (this.isShared || this.#keys.remainingPages(fetchedBytesMax(this.#deps)).length > 0) {
+      pending.search.isLong = true;
+      misses.reject();
+      return undefined;
+    }
+    return pending.search.longRuns++ === 0 ? "first" : "again";
+  }
+
   #clockOf(pending: PendingRequest): ReplayedClock {
     const clock = this.#clocks.get(pending) ?? new ReplayedClock(this.#deps.env.clock);
     this.#clocks.set(pending, clock);
@@ -315,20 +344,25 @@ export class Runs {
    * Estimates how many bytes the current request adds to the commit. Throws `TransactionAborted` if they
    * exceed the limit.
    */
-  #measure(response: WriteResponse | undefined, { waits }: Trial): number {
+  #measure(response: WriteResponse | undefined, { waits }: Trial, isLarge: boolean): number {
     const mutations = this.#transaction.writes.mutations();
     const replyBytes = response?.kind === "value" ? (response.value?.length ?? 0) : 0;
-    const otherBytes = waits.reduce((sum, wait) => sum + bytesOfWait(wait), replyBytes);
+    const waitBytes = waits.reduce((sum, wait) => sum + bytesOfWait(wait), 0);
+    const otherBytes = waitBytes + replyBytes;
     const estimate = mutations.reduce(
       (sum, mutation) => sum + MUTATION_BYTES + loggedBytesOf(mutation),
       otherBytes,
     );
     if (estimate <= RUN_BYTES_MAX) return estimate;
+    if (isLarge && waitBytes <= RUN_BYTES_MAX) {
+      if (estimate <= STEP_BYTES_MAX) return estimate;
+      throw transactionTooLarge({ ...LOWEST_LIMITS, stepBytesMax: STEP_BYTES_MAX });
+    }
     const { length } = encodeMutations(scratch, mutations);
     const bytesMax = mutations.some(({ keyspace }) => holdsReceipts(keyspace))
       ? POP_BYTES_MAX
       : RUN_BYTES_MAX;
-    if (length > RUN_BYTES_MAX || otherBytes + length > bytesMax) throw transactionTooLarge(this.#limits);
+    if (length > RUN_BYTES_MAX || otherBytes + length > bytesMax) throw transactionTooLarge(LOWEST_LIMITS);
     return estimate;
   }
 }

@@ -59,6 +59,12 @@ export interface DeclaredKey {
  * transaction and this object.
  */
 export interface Trial {
+  /**
+   * Set if the steps are a piece of a bundle, and so may be parts of steps that continue in other groups. The
+   * pipeline then ends before a step that would be undone, or before a failing part of a command such as
+   * MSET.
+   */
+  readonly isPiece?: true;
   /** Gives the same numbers in each run. */
   readonly random: Random;
   /**
@@ -79,6 +85,11 @@ export interface Trial {
    * run even if its guesses were right.
    */
   undoLater(undo: () => boolean): void;
+  /**
+   * Called when a step has reached its usual limit of CPU time. It may become a long step unless the result
+   * is `undefined`. `again`: an earlier run of the step was long too.
+   */
+  admitsLongRun?(): "first" | "again" | undefined;
   /** Called after each step that gets a reply. */
   stepEnded(): void;
 }

@@ -1,7 +1,6 @@
 /** Operations on keys of any type. */
 
 import type { ShardId } from "../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/messages.ts";
 import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf, usageOf } from "./collection-header.ts";
@@ -94,10 +93,11 @@ function rewritePages(
   target: ShardId,
 ): number {
   const usage = usageOf(metadata);
-  if (pageBytesOf(usage) > CALL_BYTES_MAX) {
+  const { stepBytesMax, remedy } = transaction.limits;
+  if (pageBytesOf(usage) > stepBytesMax) {
     throw new TransactionAborted(
       "TOO_LARGE",
-      `a key that is renamed or copied to another Raft group may have at most ${CALL_BYTES_MAX} bytes; nothing was changed. Give both names the same {hash tag}`,
+      `a key that is renamed or copied to another Raft group may have at most ${stepBytesMax} bytes, unless both names have the same {hash tag}; nothing was changed${remedy}`,
     );
   }
   const id = transaction.newCollectionId();

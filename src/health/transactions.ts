@@ -2,6 +2,7 @@
 
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { onePerGroup, rangeOf } from "../../protocol/client/shard-rows.ts";
+import type { KeyPrefix } from "../../protocol/client/status-messages.ts";
 import {
   BACKLOG_STEPS,
   type CoordinatorStatus,
@@ -78,11 +79,14 @@ function isCoordinatorTheLimit(cluster: ClusterStatus): boolean {
 /** Empty if the user may see no prefix, or the keys have none in common. */
 function prefixText(cluster: ClusterStatus): string {
   const prefixes = coordinatingNodeOf(cluster)?.stepPrefixes?.slice(0, PREFIXES_NAMED_MAX) ?? [];
-  const names = prefixes.map(({ keyspace, prefix, share }) => {
-    const place = keyspace === DEFAULT_KEYSPACE ? "" : ` in keyspace ${keyspace}`;
-    return `${quoteKey(bytesOfName(prefix))}${place} (${Math.round(100 * share)}%)`;
-  });
-  return names.length === 0 ? "" : `; their keys most often begin with ${escapeControls(names.join(", "))}`;
+  return prefixes.length === 0
+    ? ""
+    : `; their keys most often begin with ${prefixes.map(describePrefix).join(", ")}`;
+}
+
+export function describePrefix({ keyspace, prefix, share }: KeyPrefix): string {
+  const place = keyspace === DEFAULT_KEYSPACE ? "" : ` in keyspace ${keyspace}`;
+  return escapeControls(`${quoteKey(bytesOfName(prefix))}${place} (${Math.round(100 * share)}%)`);
 }
 
 /**

@@ -44,20 +44,31 @@ export function recentLoad(
   };
 }
 
+type PrefixAccess = Pick<Services["access"], "areUsersKnown" | "isOpen" | "permissionsOf">;
+
 /**
- * Wraps the sink for the status of the cluster, so that it gets only the prefixes whose keys the caller may
- * all see. A node that has just joined answers before it knows the users, and then shows none.
+ * Whether the caller may see all keys with the prefix. A node that has just joined answers before it knows
+ * the users, and then shows none.
+ */
+export function maySeePrefix(
+  access: PrefixAccess,
+  caller: Caller | undefined,
+  { keyspace, prefix }: Pick<KeyPrefix, "keyspace" | "prefix">,
+): boolean {
+  if (!access.areUsersKnown) return false;
+  if (caller === undefined) return access.isOpen;
+  return maySee(access.permissionsOf(caller.user), keyspace, bytesOfName(prefix), true);
+}
+
+/**
+ * Wraps the sink for the status of the cluster, so that it gets only the prefixes that the caller may see.
  */
 export function withVisiblePrefixes(
-  access: Pick<Services["access"], "areUsersKnown" | "isOpen" | "permissionsOf">,
+  access: PrefixAccess,
   caller: Caller | undefined,
   sink: ReplySink,
 ): ReplySink {
-  const isVisible = ({ keyspace, prefix }: KeyPrefix): boolean => {
-    if (!access.areUsersKnown) return false;
-    if (caller === undefined) return access.isOpen;
-    return maySee(access.permissionsOf(caller.user), keyspace, bytesOfName(prefix), true);
-  };
+  const isVisible = (prefix: KeyPrefix): boolean => maySeePrefix(access, caller, prefix);
   const filtered = ({ stepPrefixes, ...rest }: NodeStatus): NodeStatus =>
     stepPrefixes?.some(isVisible) ? { ...rest, stepPrefixes: stepPrefixes.filter(isVisible) } : rest;
   return {

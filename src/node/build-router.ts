@@ -1,3 +1,4 @@
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
 import { Users } from "../cluster/access/users.ts";
 import { Administration } from "../cluster/administration.ts";
@@ -22,6 +23,7 @@ import { answerActivity, recentLoad, withVisiblePrefixes } from "./activity.ts";
 import type { Components, Parts } from "./components.ts";
 import { createLeaderlessMode } from "./leaderless.ts";
 import { maintainDisk } from "./maintain-disk.ts";
+import { previewSplit } from "./preview-split.ts";
 import type { Services } from "./services.ts";
 import { collectClusterStatus, statusSourcesOf } from "./status-sources.ts";
 
@@ -111,6 +113,7 @@ export function buildRouter(
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
     stepLimits,
+    commitsLargeSteps: () => membership.metadata.featureLevel.level >= LEVEL_10.level,
     timings: { silentMs: services.timings.silentGroupMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     backlog: services.backlog,
@@ -222,6 +225,7 @@ export function buildRouter(
     compareShard: (request) => services.components!.digests.answer(request),
     maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),
     stepLimits,
+    previewSplit: (request) => previewSplit(services, dependencies, request),
     activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
     memberStatus: () => ({ kind: "nodeStatus", status: memberStatus() }),

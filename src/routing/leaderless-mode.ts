@@ -114,7 +114,12 @@ export class LeaderlessMode implements Mode {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
     }
-    if (request.kind === "lockKeys" || request.kind === "finishBatch" || request.kind === "readKeys")
+    if (
+      request.kind === "lockKeys" ||
+      request.kind === "lockAndRun" ||
+      request.kind === "finishBatch" ||
+      request.kind === "readKeys"
+    )
       broken("a leaderless keyspace takes part in no transaction");
     const restore = this.#deps.restore();
     const refusal =

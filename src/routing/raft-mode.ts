@@ -5,7 +5,7 @@
 
 import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import { isDirect } from "../../protocol/client/direct-query.ts";
-import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
+import type { FinishBatch, LockAndRun, LockKeys } from "../../protocol/client/participant-requests.ts";
 import { setMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
@@ -212,7 +212,7 @@ export class RaftMode implements Mode {
   #write(
     replica: Replica,
     shard: ShardId,
-    request: WriteRequest | LockKeys | FinishBatch,
+    request: WriteRequest | LockKeys | LockAndRun | FinishBatch,
     sink: ReplySink,
     requestId: number,
   ): void {
@@ -223,7 +223,11 @@ export class RaftMode implements Mode {
         requestId,
         host.handover.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly),
       );
-    } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {
+    } else if (
+      request.kind === "lockKeys" ||
+      request.kind === "lockAndRun" ||
+      request.kind === "finishBatch"
+    ) {
       replica.locks.write(request, sink, requestId, this.#turn.nowMs());
     } else if (request.kind !== "openSession" && !isSoundStamp(request.stamp)) {
       sink.reply(

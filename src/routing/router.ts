@@ -27,6 +27,7 @@ import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/r
 import { REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { longestValueOf, refusalOfSize } from "../../protocol/client/request-size.ts";
+import type { PreviewSplit } from "../../protocol/client/split-preview.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
@@ -88,6 +89,7 @@ export interface RouterDependencies {
   readonly nodeStatus: () => ClientResponse;
   /** This node's part of the status of the cluster. It names key prefixes, so it is only for peers. */
   readonly memberStatus: () => ClientResponse;
+  readonly previewSplit: (request: PreviewSplit) => Promise<ClientResponse>;
   readonly activity: (request: Activity) => ClientResponse;
   readonly administration: Administration;
   readonly backups: Pick<BackupService, "execute">;
@@ -313,6 +315,9 @@ export class Router implements RequestHandler {
         break;
       case "activity":
         sink.reply(requestId, this.#deps.activity(request));
+        break;
+      case "previewSplit":
+        void this.#deps.previewSplit(request).then((response) => sink.reply(requestId, response));
         break;
       case "closeSnapshot":
         sink.reply(requestId, { kind: "boolean", value: this.#deps.snapshots.close(request.snapshot) });

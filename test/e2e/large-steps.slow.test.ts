@@ -56,11 +56,13 @@ test("the error names the reply if that is too large, and nothing is written", a
   expect(await client.call("EXISTS", "refused")).toBe(":0");
 });
 
-test("a step across groups keeps the lower limit", async () => {
+test("a step across groups has the same limit", async () => {
   using client = await connect(0);
   const block = [["MULTI"], ["SET", "a", LARGEST], ["SET", "b", LARGEST], ["EXEC"]];
-  expect((await client.pipeline(block)).at(-1)).toContain("at most 12582912 bytes; nothing was changed");
-  expect(await client.call("EXISTS", "a", "b")).toBe(":0");
+  expect((await client.pipeline(block)).at(-1)).toBe("*2\r\n+OK\r\n+OK");
+  const larger = [["MULTI"], ["GET", "a"], ["GET", "b"], ["GET", "a"], ["DEL", "a"], ["EXEC"]];
+  expect((await client.pipeline(larger)).at(-1)).toMatch(/^-ERR .*nothing was changed/);
+  expect(await client.call("DEL", "a", "b")).toBe(":2");
 });
 
 test("a node that was down catches up with the largest steps, and serves them after a failover", () =>

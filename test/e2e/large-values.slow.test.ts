@@ -108,12 +108,12 @@ test("an error names the setting, but only if it would help", () =>
     expect(await redis.call("DBSIZE")).toBe(":0");
   }));
 
-test("a step across groups refuses a large value, and changes nothing", () =>
+test("a step across groups takes the largest value", () =>
   withNodes({ shards: 4, groups: 2 }, async (cluster) => {
     using redis = await RespClient.connect(cluster.nodes[1]!.port);
     const block = [["MULTI"], ["SET", "a", LARGEST], ["SET", "b", "1"], ["EXEC"]];
-    expect((await redis.pipeline(block)).at(-1)).toMatch(/^-ERR .*at most 12582912 bytes.*{hash tag}$/);
-    expect(await redis.call("EXISTS", "a", "b")).toBe(":0");
+    expect((await redis.pipeline(block)).at(-1)).toBe("*2\r\n+OK\r\n+OK");
+    expect(await redis.call("STRLEN", "a")).toBe(`:${LARGEST.length}`);
   }));
 
 test("8,000 delayed jobs of 3 kB move to their queue once, although the leader is killed", () =>

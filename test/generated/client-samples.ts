@@ -229,6 +229,7 @@ export function clusterSamples(address: string): ClusterSamples {
     setReplicas: [3, { dryRun: true }],
     setAutoSplit: [true],
     splitGroup: [0],
+    previewSplit: [0],
     rebalance: [{ dryRun: true }],
     repair: [{ shard: 0, onProgress: () => undefined }],
     join: [{ node: nodeId("n1"), incarnation: "sample", address, labels: { zone: "a" } }],

@@ -190,6 +190,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     changeReplica: [{ request: { action: "add", node, shard, forwarded }, command: "manage|replicas" }],
     setReplicas: [{ request: { replicas: 3, dryRun: false, forwarded }, command: "manage|replicas" }],
     setAutoSplit: [{ request: { isOn: true, forwarded }, command: "manage|replicas" }],
+    previewSplit: [{ request: { at: shard, isLocal: true }, command: "manage|replicas" }],
     splitGroup: [{ request: { at: shard, isForced: false, forwarded }, command: "manage|replicas" }],
     rebalance: [{ request: { dryRun: true, forwarded }, command: "manage|replicas" }],
     transferLeader: [{ request: { to: node, shard, forwarded }, command: "manage|replicas" }],
@@ -217,6 +218,22 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       },
     ],
     readKeys: [{ request: { shard, needs: [] }, isInternal: true }],
+    lockAndRun: [
+      {
+        request: {
+          shard,
+          end: 1,
+          id: { generation: 1, number: 1 },
+          nowMs: 0,
+          wallMs: 0,
+          revision: 0,
+          seed: 0,
+          bytesMax: 0,
+          pieces: [],
+        },
+        isInternal: true,
+      },
+    ],
     lockKeys: [{ request: { shard, id: { generation: 1, number: 1 }, needs: [] }, isInternal: true }],
     finishBatch: [
       {

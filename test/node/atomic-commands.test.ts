@@ -99,14 +99,14 @@ describe.each<[string, MemoryNodeOptions]>([
   });
 });
 
-test("beyond the limits across groups, MSET is refused, and MGET, EXISTS and DEL run in parts", async () => {
+test("beyond the limit of a step across groups, MSET is refused, and MGET, EXISTS and DEL run in parts", async () => {
   const { port } = await start({}, { shards: SHARDS });
   using client = await RespClient.connect(port);
   const value = "v".repeat(7 * 1024 * 1024);
-  expect(await client.call("MSET", A, value, Z, value)).toMatch(/^-ERR .*12582912 bytes/);
+  expect(await client.call("MSET", A, value, Z, value, "third", value)).toMatch(/^-ERR .*--step-mib/);
   expect(await client.call("EXISTS", A, Z)).toBe(":0");
-  await client.pipeline([A, Z].map((key) => ["SET", key, value]));
-  expect((await client.call("MGET", A, Z)).length).toBeGreaterThan(2 * value.length);
+  expect(await client.call("MSET", A, value, Z, value)).toBe("+OK");
+  expect((await client.call("MGET", A, Z, A)).length).toBeGreaterThan(3 * value.length);
   const long = named(220).map((key) => key.padEnd(60_000, "x"));
   await client.pipeline(long.map((key) => ["SET", key, "v"]));
   expect(await client.call("EXISTS", ...long)).toBe(":220");

@@ -12,6 +12,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { failureJson } from "../failure.ts";
 import { type Reply, textReply } from "../reply.ts";
+import { splitPreviewReply } from "../views/split-preview.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
 import { acceptsWarnings, DECLINED, refused, YES } from "./consent.ts";
 import { parseRange } from "./group-argument.ts";
@@ -22,6 +23,10 @@ export const SPLIT_COMMAND: Command = {
   arguments: [{ syntax: "[shards]", summary: "the group to halve, such as 0-31; default: the only group" }],
   options: [
     { flags: "--at <shard>", summary: "begin the new group at this shard, instead of in the middle" },
+    {
+      flags: "--dry-run",
+      summary: "only show the data on each node afterwards, and which commands would span groups",
+    },
     YES,
   ],
   summary: "split a Raft group in two, permanently",
@@ -35,7 +40,7 @@ export const SPLIT_COMMAND: Command = {
     "until every node holds data. It does not if the cluster was created with a",
     "number for --groups.",
   ],
-  examples: ["split", "split 32-63", "split --at 8"],
+  examples: ["split --dry-run", "split", "split 32-63", "split --at 8"],
   takesKeys: false,
   plan: planSplit,
 };
@@ -66,6 +71,7 @@ function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
     }
     if (chosen === undefined && (group.first !== range.first || group.end !== range.end))
       return refused(`${formatRange(range)} are not one group; name one that ring lists, or use --at`);
+    if (options.dryRun !== undefined) return splitPreviewReply(await context.client.previewSplit(at));
     return split(context, options, status, at);
   };
 }

@@ -7,9 +7,12 @@ import {
   reported,
   withoutAutoSplit,
 } from "../../../test/support/group-metadata.ts";
+import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { type ClusterMetadata, groupsOf, type SystemCommand } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
+import { placementInput } from "./placement.ts";
 import { SETTLE_MS, SplitDriver } from "./split-driver.ts";
+import { splitOutlook } from "./split-outlook.ts";
 import { type SplitReason, splitChoice } from "./split-policy.ts";
 import { decideSplit } from "./split-request.ts";
 
@@ -49,18 +52,31 @@ function setUp(metadata: ClusterMetadata, down = "") {
 
 const DRAIN: SystemCommand = { kind: "changeState", node: nodeId("n3"), state: "draining", successor: "" };
 
-test.each([
-  [4, 4],
-  [6, 8],
-  [100, 64],
-])("%i nodes get %i equal groups", (nodes, groups) => {
+function splitAll(nodes: number): ClusterMetadata {
   const { state, turnAfter } = setUp(oneGroup(nodes));
   expect(turnAfter(SETTLE_MS - 1)).toEqual([]);
   for (let points = turnAfter(1); points.length > 0; points = turnAfter(1)) {
     for (const at of points)
       state.metadata = reported(state.metadata, at, state.metadata.shards[at]!.shards.end);
   }
-  expect(firstShardsOf(state.metadata)).toEqual(
+  return state.metadata;
+}
+
+test.each([
+  [4, 4],
+  [5, 8],
+  [7, 16],
+  [100, 64],
+])("%i nodes get %i equal groups, as a preview of the first split says", (nodes, groups) => {
+  const before = withoutAutoSplit(oneGroup(nodes));
+  const heard = { stateOf: () => "alive" as const, deadSinceMs: () => undefined, loadOf: () => undefined };
+  const view = placementInput(before, NO_MEMBERS, { heard, nowMs: 0, lostAfterMs: 1 });
+  const outlook = splitOutlook(before, view, shardId(32));
+  expect(outlook.groups).toHaveLength(groups);
+  expect(outlook.nodes.filter(({ share }) => share === 1)).toHaveLength(3);
+  for (const { shareAfter } of outlook.nodes)
+    expect(shareAfter).toBe(Math[shareAfter > 3 / nodes ? "ceil" : "floor"]((3 * groups) / nodes) / groups);
+  expect(firstShardsOf(splitAll(nodes))).toEqual(
     Array.from({ length: groups }, (_, at) => (at * 64) / groups),
   );
 });
@@ -69,6 +85,7 @@ test.each<[string, ClusterMetadata, string, SplitReason]>([
   ["with three nodes", oneGroup(3), "", "enoughGroups"],
   ["for the successor of a dead node", oneGroup(4), "n3", "enoughGroups"],
   ["for the successor of a draining node", applied(oneGroup(4), DRAIN), "", "enoughGroups"],
+  ["while one of eight nodes is down", splitAll(8), "n3", "enoughGroups"],
   ["while a member is down", oneGroup(6), "n3", "memberDown"],
   ["with --groups", oneGroup(6, 1), "", "fixed"],
   ["with auto-split off", withoutAutoSplit(oneGroup(6)), "", "turnedOff"],

@@ -11,33 +11,44 @@ import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Command, internalCommand } from "../command.ts";
+import { isErrorReply } from "../errors.ts";
 import { keysFrom } from "../key-specs.ts";
 
-export interface VersionedRead {
-  /**
-   * Changes whenever one of the keys is written or expires. Replicas of a group may differ in it although
-   * their keys do not.
-   */
-  readonly version: Uint8Array;
+/**
+ * It changes whenever one of the keys is written or expires. Replicas may differ in it although their keys do
+ * not.
+ */
+export interface Version {
   readonly existing: number;
+  /** The highest revision of the keys. Any write raises it above all earlier ones. */
+  readonly revision: number;
+}
+
+export interface VersionedRead extends Version {
   /** Only for MGET. */
   readonly values: readonly (Uint8Array | undefined)[];
 }
 
-const NO_VERSION = new Uint8Array(0);
-const UNCHANGED = Uint8Array.of(0);
-const ERROR = 0x2d;
+/** The keys of one client in one group. A step reads those of several clients. */
+export interface KeysToRead {
+  readonly keys: readonly Uint8Array[];
+  /** The result of an earlier step for these keys. */
+  readonly known: VersionedRead | undefined;
+}
+
 /** The client's node holds the replies of all groups at once. */
 const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+/** A step begins no further client's keys once its reply has this size. */
+const SHARED_BYTES_MAX = 256 * 1024;
 
 const STEPS = ["mget", "exists", "touch"].map((name) => ({
-  name: utf8(`versioned ${name}`),
+  name: utf8(`read versions ${name}`),
   command: internalCommand({
     name,
     arity: -3,
     flags: ["readonly"],
     keys: [keysFrom(2, 1, "RO")],
-    summary: "Reads keys of one group, unless they have a version.",
+    summary: "Reads keys of one group, unless they have their known versions.",
     execute: (transaction, args, _reply, { output }) => output.raw(read(transaction, args, name)),
   }),
 }));
@@ -48,56 +59,77 @@ export function findVersionedRead(name: Uint8Array): Command | undefined {
   return STEPS.find((step) => equalBytes(step.name, name))?.command;
 }
 
-/** The step for some keys of the command `name`. `known`: the result of an earlier step for these keys. */
-export function versionedRead(
-  name: string,
-  keys: readonly Uint8Array[],
-  known: VersionedRead | undefined,
-): Arguments {
-  return [STEPS.find(({ command }) => command.name === name)!.name, known?.version ?? NO_VERSION, ...keys];
+/** The step for some keys of the command `name`. Its first argument lists the lengths and known versions. */
+export function versionedReads(name: string, reads: readonly KeysToRead[]): Arguments {
+  scratch.reset();
+  for (const { keys, known } of reads) {
+    scratch.uint(keys.length);
+    scratch.bool(known !== undefined);
+    if (known !== undefined) writeVersion(known);
+  }
+  const args = [STEPS.find(({ command }) => command.name === name)!.name, scratch.copy()];
+  for (const { keys } of reads) for (const key of keys) args.push(key);
+  return args;
 }
 
 /**
- * Returns `known` if the keys still have its version. The caller owns the result. `undefined`: the reply is
- * an error.
+ * Returns the results of the first reads, or none if the reply is an error. A result is `known` if the keys
+ * still have its version. The caller owns the results.
  */
-export function decodeVersionedRead(
-  reply: Uint8Array,
-  known: VersionedRead | undefined,
-): VersionedRead | undefined {
-  if (reply[0] === ERROR) return undefined;
-  if (reply.length === UNCHANGED.length) return known;
-  const bytes = new Uint8Array(reply);
-  const reader = new CborReader(bytes);
-  const values: (Uint8Array | undefined)[] = [];
-  for (let left = reader.arrayHeader(); left > 0; left--) values.push(reader.bytesOrNil());
-  const version = bytes.slice(reader.position);
-  return { version, existing: reader.uint(), values };
+export function decodeVersionedReads(reply: Uint8Array, reads: readonly KeysToRead[]): VersionedRead[] {
+  const results: VersionedRead[] = [];
+  if (isErrorReply(reply)) return results;
+  for (const reader = new CborReader(reply); reader.remaining > 0; ) {
+    if (reader.takeNil()) results.push(reads[results.length]!.known!);
+    else {
+      const values: (Uint8Array | undefined)[] = [];
+      for (let left = reader.arrayHeader(); left > 0; left--) {
+        const value = reader.bytesOrNil();
+        values.push(value && new Uint8Array(value));
+      }
+      results.push({ values, existing: reader.uint(), revision: reader.uint() });
+    }
+  }
+  return results;
 }
 
-/**
- * The version is the number of existing keys and their highest revision. Any write raises that above all
- * earlier ones.
- */
 function read(transaction: Transaction, args: Arguments, name: string): Uint8Array {
+  const reader = new CborReader(args[1]!);
+  scratch.reset();
+  for (let at = 2; at < args.length && scratch.length < SHARED_BYTES_MAX; ) {
+    const keys = args.slice(at, at + reader.uint());
+    const known = reader.bool() ? { existing: reader.uint(), revision: reader.uint() } : undefined;
+    const start = scratch.length;
+    const version = readKeys(transaction, keys, name);
+    at += keys.length;
+    if (version.existing === known?.existing && version.revision === known.revision) {
+      scratch.truncate(start);
+      scratch.nil();
+    } else writeVersion(version);
+  }
+  return scratch.view();
+}
+
+function readKeys(transaction: Transaction, keys: readonly Uint8Array[], name: string): Version {
   const withValues = name === "mget";
   let revision = 0;
   let existing = 0;
-  scratch.reset();
-  scratch.arrayHeader(withValues ? args.length - 2 : 0);
-  for (let i = 2; i < args.length; i++) {
-    const entry = transaction.get(args[i]!);
+  scratch.arrayHeader(withValues ? keys.length : 0);
+  for (const key of keys) {
+    const entry = transaction.get(key);
     if (entry !== undefined) existing++;
-    if (entry !== undefined && withValues) noteRead(transaction, args[i]!);
-    else if (entry !== undefined && name === "touch") transaction.touch(args[i]!);
+    if (entry !== undefined && withValues) noteRead(transaction, key);
+    else if (entry !== undefined && name === "touch") transaction.touch(key);
     if (withValues && entry?.isCollection === false) scratch.bytes(entry.value);
     else if (withValues) scratch.nil();
     if (scratch.length > REPLY_BYTES_MAX)
       throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
-    revision = Math.max(revision, entry?.revision ?? transaction.versionOfMissing(args[i]!));
+    revision = Math.max(revision, entry?.revision ?? transaction.versionOfMissing(key));
   }
-  const start = scratch.length;
+  return { existing, revision };
+}
+
+function writeVersion({ existing, revision }: Version): void {
   scratch.uint(existing);
   scratch.uint(revision);
-  return equalBytes(scratch.view(start), args[1]!) ? UNCHANGED : scratch.view();
 }

@@ -13,11 +13,13 @@
  * them (`lock-table.ts`).
  */
 
+import { PIECES_RUN } from "../../../protocol/client/bundles.ts";
 import {
   type FinishBatch,
   type Found,
   isKeyNeed,
   type KeyNeed,
+  type LockAndRun,
   type LockKeys,
   type Need,
   NO_ROOM_YET,
@@ -27,37 +29,43 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
   type BatchCommand,
   type BatchId,
+  compareBatchIds,
   lockHashOf,
   SHARD_LIST,
 } from "../../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import { decodeMutations, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
-import { hasShard } from "../../../protocol/shard-range.ts";
-import type { WriteListener } from "../../data/command-runner.ts";
+import { hasShard, shardsIn } from "../../../protocol/shard-range.ts";
 import { hasExpired } from "../../data/deadlines.ts";
-import { firstDeadlineOf } from "../../data/field-expiry.ts";
+import { endOf, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { type RemovalBudget, removalBudget } from "../../data/hash.ts";
-import { NO_EVENT } from "../../data/transaction.ts";
+import { type KeyEntry, NO_EVENT } from "../../data/transaction.ts";
+import { loadedValueOf } from "../../data/value-parts.ts";
 import type { Log } from "../../env/env.ts";
-import type { GroupLimits } from "../limits/group-limits.ts";
+import { ON_DISK } from "../disk/parked.ts";
+import { prefetch } from "../disk/prefetch.ts";
+import { SHARD_MOVED } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { holdsReceipts, ownerOf } from "../state/hidden-keyspaces.ts";
 import { hasImportMark, MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
-import type { Overlay } from "../write/overlay.ts";
 import type { WriteTransaction } from "../write/write-transaction.ts";
 import { LockTable } from "./lock-table.ts";
 import { foundKey, readPage, readScan } from "./locked-data.ts";
 import { respond, responseOf } from "./participant-responses.ts";
+import { type PieceDependencies, PieceRuns } from "./piece-runs.ts";
 
-export interface ParticipantDependencies {
+export interface ParticipantDependencies extends PieceDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
-  readonly overlay: Overlay;
-  readonly waiters: WriteListener;
   readonly log: Pick<Log, "error">;
-  readonly limits?: GroupLimits | undefined;
 }
+
+/** By `keyspaceShardOf`: the locks that a request takes. */
+type NewLocks = Map<
+  number,
+  { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
+>;
 
 /** The log entry that the executor is building. */
 export interface OpenEntry {
@@ -79,6 +87,8 @@ export class Participant {
   /** The lock table as it will be once the pending entries are applied. */
   readonly locks = new LockTable();
   readonly #deps: ParticipantDependencies;
+  /** What the pieces of the latest `lockAndRun` will tell the statistics if their batch commits. */
+  #unreported: { readonly id: BatchId; readonly reports: readonly (() => void)[] } | undefined;
 
   constructor(deps: ParticipantDependencies) {
     this.#deps = deps;
@@ -96,10 +106,7 @@ export class Participant {
     // `finishBatch`. That batch may be committed, so its locks must stay. Return no results, and the
     // coordinator will retry.
     if (this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
-    const locks = new Map<
-      number,
-      { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
-    >();
+    const locks: NewLocks = new Map();
     const budget = removalBudget();
     const response = respond(
       needs,
@@ -113,8 +120,7 @@ export class Participant {
           return { kind: "shard" };
         }
         if (isKeyNeed(need)) {
-          if (!locks.has(keyspaceShard)) locks.set(keyspaceShard, { shard, keyspace, hashes: [] });
-          locks.get(keyspaceShard)!.hashes?.push(lockHashOf(need.key));
+          addLock(locks, need);
           return this.#readKey(need, entry, budget, !request.isNoTouch);
         }
         const locksAll = locks.has(keyspaceShard) && locks.get(keyspaceShard)!.hashes === undefined;
@@ -126,6 +132,39 @@ export class Participant {
     );
     if (locks.size > 0) this.#log({ kind: "lock", id, locks: [...locks.values()] }, entry);
     return response;
+  }
+
+  /**
+   * Like `lock`, but runs the pieces of a batch of bundles, and returns their replies and mutations. With
+   * `mayMiss`, the result may be `ON_DISK`, in which case nothing was logged.
+   */
+  lockAndRun(request: LockAndRun, entry: OpenEntry, mayMiss: boolean): WriteResponse {
+    const { machine, overlay } = this.#deps;
+    const { data } = machine;
+    const { id, shard, end, nowMs } = request;
+    if (shard !== data.shards.first || end !== data.shards.end) return SHARD_MOVED;
+    const isAccepted = shardsIn(data.shards).every((own) => this.locks.accepts(own, id));
+    if (!isAccepted || this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
+    const runs = new PieceRuns(this.#deps, request);
+    if (mayMiss)
+      prefetch(data, runs.needs, (need) => loadedValueOf(overlay.get(need.shard, need.keyspace, need.key)));
+    if (data.disk?.hasMissed) return ON_DISK;
+    const locks: NewLocks = new Map();
+    const budget = removalBudget();
+    const logged = overlay.mutations.length;
+    let expiryMs: number | undefined;
+    for (const need of runs.needs) {
+      addLock(locks, need);
+      const found = this.#entryToLock(need, entry, budget);
+      const deadline = found === undefined || hasExpired(endOf(found), nowMs) ? 0 : firstDeadlineOf(found);
+      if (deadline !== 0) expiryMs = Math.min(deadline, expiryMs ?? deadline);
+    }
+    // A request that has added to the entry cannot be parked.
+    const run = runs.run(mayMiss && overlay.mutations.length === logged);
+    if (data.disk?.hasMissed) return ON_DISK;
+    if (locks.size > 0) this.#log({ kind: "lock", id, locks: [...locks.values()] }, entry);
+    this.#unreported = { id, reports: runs.reports };
+    return responseOf((writer) => PIECES_RUN.encode(writer, { ...run, logMs: entry.timeMs, expiryMs }));
   }
 
   /**
@@ -164,7 +203,7 @@ export class Participant {
       const changes = own.filter((mutation) => ownerOf(mutation.keyspace) === keyspace);
       if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict: true });
       entry.write(first.shard, keyspace, (transaction) => {
-        for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
+        for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.runner.waiters.follow(wait);
         for (const mutation of changes) {
           transaction.work.chargeBytes();
           transaction.add(mutation);
@@ -172,6 +211,11 @@ export class Participant {
         for (const { kind, shard } of changes)
           if (kind === "clear" && keyspace === undefined && !marked.has(shard)) transaction.endImport(shard);
       });
+    }
+    if (this.#unreported !== undefined && compareBatchIds(this.#unreported.id, id) <= 0) {
+      if (commitMs > 0 && compareBatchIds(this.#unreported.id, id) === 0)
+        for (const report of this.#unreported.reports) report();
+      this.#unreported = undefined;
     }
     return responseOf((writer) => SHARD_LIST.encode(writer, served));
   }
@@ -206,6 +250,18 @@ export class Participant {
         unchanged = tokens.map((token) => transaction.isUnchanged(key, token));
       });
     }
+    const found = this.#entryToLock(need, entry, budget);
+    if (found !== undefined && touches) this.#deps.machine.data.touch(shard, keyspace, key);
+    return foundKey(overlay, need, found, unchanged);
+  }
+
+  /** Returns the key's entry, after logging what its deadline requires before a lock. */
+  #entryToLock(
+    { shard, keyspace, key }: KeyNeed,
+    entry: OpenEntry,
+    budget: RemovalBudget,
+  ): KeyEntry | undefined {
+    const { overlay } = this.#deps;
     let found = overlay.get(shard, keyspace, key);
     if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
@@ -222,8 +278,7 @@ export class Participant {
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
     }
-    if (found !== undefined && touches) this.#deps.machine.data.touch(shard, keyspace, key);
-    return foundKey(overlay, need, found, unchanged);
+    return found;
   }
 
   #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {
@@ -257,6 +312,12 @@ export class Participant {
     );
     return mutations.filter(({ shard }) => !lost.has(shard));
   }
+}
+
+function addLock(locks: NewLocks, { shard, keyspace, key }: KeyNeed): void {
+  const keyspaceShard = keyspaceShardOf(shard, keyspace);
+  if (!locks.has(keyspaceShard)) locks.set(keyspaceShard, { shard, keyspace, hashes: [] });
+  locks.get(keyspaceShard)!.hashes?.push(lockHashOf(key));
 }
 
 /** Whether the batch has locked the data that `need` reads. */

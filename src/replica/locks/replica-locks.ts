@@ -50,7 +50,9 @@ export class ReplicaLocks {
    * release, and the coordinator then asks again.
    */
   #behindWaitingReads(request: CrossGroupWrite): CrossGroupWrite {
-    if (request.kind !== "lockKeys" || this.#deps.reads.waitingForLocks === 0) return request;
-    return this.#deps.table?.isHeldByOther(request.id) ? { ...request, needs: [] } : request;
+    if (request.kind !== "lockKeys" && request.kind !== "lockAndRun") return request;
+    if (this.#deps.reads.waitingForLocks === 0 || !this.#deps.table?.isHeldByOther(request.id))
+      return request;
+    return { kind: "lockKeys", shard: request.shard, id: request.id, needs: [] };
   }
 }

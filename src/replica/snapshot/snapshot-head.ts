@@ -12,11 +12,13 @@ import { list, node, type Schema, whole } from "../../../protocol/schema.ts";
 import type { Membership } from "../../raft/configuration.ts";
 import { type PlainMembership, plainMembership } from "../group-meta.ts";
 
+/** The maximum size of a head. */
+export const HEAD_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * The maximum size of a head. Most of it is sessions, which are bounded so that they fit
- * (`group-sessions.ts`).
+ * The part of it for the members and the sessions (`group-sessions.ts`). The rest is for the unfinished
+ * commits across groups, one of which may be a large step.
  */
-export const HEAD_BYTES_MAX = 64 * 1024 * 1024;
+export const SESSIONS_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface SnapshotHead {
   /** The last entry that the snapshot includes, and its term. */

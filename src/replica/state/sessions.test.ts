@@ -5,7 +5,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
-import { HEAD_BYTES_MAX } from "../snapshot/snapshot-head.ts";
+import { SESSIONS_BYTES_MAX } from "../snapshot/snapshot-head.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { EngineKeys } from "./engine-keys.ts";
 import { DEFAULT_SESSION_LIMITS, SESSION_EXPIRED, SessionTable } from "./sessions.ts";
@@ -122,7 +122,7 @@ describe("sessions", () => {
       [],
     ]).length;
     const row = encodeObject([Number.MAX_SAFE_INTEGER, ["NOT_AN_INTEGER", "x".repeat(64)]]).length;
-    expect(sessionsMax * rows + responsesMax * row).toBeLessThan(HEAD_BYTES_MAX);
+    expect(sessionsMax * rows + responsesMax * row).toBeLessThan(SESSIONS_BYTES_MAX);
   });
 
   test("an invalid dump is refused", () => {

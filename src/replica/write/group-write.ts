@@ -1,5 +1,5 @@
 import { pipelineOf, ticketOf } from "../../../protocol/client/local-pipeline.ts";
-import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
+import type { FinishBatch, LockAndRun, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
 import type { Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
@@ -16,7 +16,7 @@ export type GroupWrite = WriteRequest | CrossGroupWrite;
  * The requests that make up a transaction across groups. They have no session. The write queue accepts them
  * even when it is full, because other writes wait for the transaction's locks.
  */
-export type CrossGroupWrite = LockKeys | FinishBatch | CoordinatorWrite;
+export type CrossGroupWrite = LockKeys | LockAndRun | FinishBatch | CoordinatorWrite;
 
 /** The log commands that the coordinator adds to the log of its own group. They all go into one entry. */
 export interface CoordinatorWrite {
@@ -90,12 +90,14 @@ export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefin
 
 export function isCrossGroupWrite(write: { readonly kind: string }): write is CrossGroupWrite {
   const { kind } = write;
-  return kind === "lockKeys" || kind === "finishBatch" || kind === "coordinatorWrite";
+  return (
+    kind === "lockKeys" || kind === "lockAndRun" || kind === "finishBatch" || kind === "coordinatorWrite"
+  );
 }
 
 /** The earliest log time that the write's entry may have. */
 export function earliestTimeOf(write: CrossGroupWrite): number {
-  if (write.kind === "lockKeys") return 0;
+  if (write.kind === "lockKeys" || write.kind === "lockAndRun") return 0;
   return write.kind === "finishBatch" ? write.commitMs : (write.commit?.timeMs ?? 0);
 }
 

@@ -9,6 +9,7 @@
  * second. That bounds both the CPU time and the memory.
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { slotOf } from "../../../protocol/slots.ts";
 import type { ClientProtocolName } from "../../health/busiest.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { xxh32 } from "../../lib/hash.ts";
@@ -26,6 +27,18 @@ export interface Sample {
   readonly stride: number;
   /** The number of requests that the sample stands for. Set to 0 if the request is redirected or denied. */
   weight: number;
+  /**
+   * The slots of `keys`, those of the request's MULTI block, and those of the commands pipelined behind it.
+   */
+  readonly slots: SlotSpan | undefined;
+  blockSlots?: SlotSpan | undefined;
+  pipelineSlots?: SlotSpan | undefined;
+}
+
+/** The lowest and the highest hash slot of some keys. */
+export interface SlotSpan {
+  readonly low: number;
+  readonly high: number;
 }
 
 export interface SampledKey {
@@ -88,7 +101,17 @@ export class RequestSampler {
     const kept: SampledKey[] = [];
     for (let at = this.#random.below(stride); at < keys.length; at += stride) kept.push(copyOf(keys[at]!));
     const atMs = this.#secondStartedMs;
-    const sample = { atMs, protocol, client, command, keyspace, keys: kept, stride, weight: this.#interval };
+    const sample = {
+      atMs,
+      protocol,
+      client,
+      command,
+      keyspace,
+      keys: kept,
+      stride,
+      weight: this.#interval,
+      slots: slotSpanOf(keys),
+    };
     this.#samples.push(sample);
     this.#credit -= kept.length || 1;
     if (this.#credit <= 0) this.#changeInterval(2 * this.#interval);
@@ -120,6 +143,14 @@ export class RequestSampler {
     const skipped = Math.log1p(-this.#random.float()) / Math.log1p(-1 / this.#interval);
     this.#countdown = (1 + skipped) | 0;
   }
+}
+
+/** Of many keys, only some count. */
+export function slotSpanOf(keys: readonly Uint8Array[]): SlotSpan | undefined {
+  const slots: number[] = [];
+  const stride = Math.ceil(keys.length / KEYS_PER_SAMPLE_MAX);
+  for (let at = 0; at < keys.length; at += stride) slots.push(slotOf(keys[at]!));
+  return slots.length === 0 ? undefined : { low: Math.min(...slots), high: Math.max(...slots) };
 }
 
 function copyOf(key: Uint8Array): SampledKey {

@@ -31,12 +31,12 @@ export function recordCommand(
   { name, usedKeys }: Command,
   args: Arguments,
   { local, remote, database }: RedisClient,
-): void {
+): Sample {
   const keys: Uint8Array[] = [];
   for (const { spec } of usedKeys) findKeys(spec, args, keys);
   // With the option DB, the destination is a key of another keyspace, whose names not every user may see.
   if (name === "copy" && args.length > 4) keys.pop();
-  sampler.record(local === "" ? "http" : "redis", name.toUpperCase(), database?.id, keys, remote);
+  return sampler.record(local === "" ? "http" : "redis", name.toUpperCase(), database?.id, keys, remote);
 }
 
 /**

@@ -2,8 +2,7 @@
  * The recent activity of the cluster. The node that receives a request asks all members, and adds up their
  * answers.
  */
-import type { NodeId } from "../../../protocol/ids.ts";
-import type { Activity, ClientResponse } from "../../../protocol/messages.ts";
+import type { Activity } from "../../../protocol/messages.ts";
 import { type Busiest, type ClusterBusiest, clusterBusiest } from "../../health/busiest.ts";
 import {
   type AgedReading,
@@ -14,6 +13,7 @@ import {
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { refusalOfCommand } from "../../security/request-rules.ts";
+import { askMembers } from "../activity/ask-members.ts";
 import { mayListKeys, maySee } from "../activity/node-busiest.ts";
 import type { Exchange } from "./exchange.ts";
 import { Problem } from "./problem.ts";
@@ -38,7 +38,7 @@ export const ACTIVITY_ROUTES: readonly Route[] = [
       },
     },
     async serve(exchange) {
-      const { answers, missing } = await askMembers<readonly AgedReading[]>(exchange, "history");
+      const { answers, missing } = await askAll<readonly AgedReading[]>(exchange, "history");
       return exchange.json({ steps: clusterHistory(answers), missing } satisfies ClusterHistory);
     },
   },
@@ -57,7 +57,7 @@ export const ACTIVITY_ROUTES: readonly Route[] = [
       },
     },
     async serve(exchange) {
-      const { answers, missing } = await askMembers<Busiest>(exchange, "busiest");
+      const { answers, missing } = await askAll<Busiest>(exchange, "busiest");
       const permissions = exchange.caller && exchange.node.access.permissionsOf(exchange.caller.user);
       const { commands, keys } = clusterBusiest(answers);
       return exchange.json({
@@ -74,27 +74,14 @@ export const ACTIVITY_ROUTES: readonly Route[] = [
 ];
 
 /** Authorizes the client, and collects the answers that arrive in time. Rejects with `Problem`. */
-async function askMembers<Answer>(
+async function askAll<Answer>(
   exchange: Exchange,
   subject: Activity["subject"],
 ): Promise<{ readonly answers: readonly Answer[]; readonly missing: readonly MissingNode[] }> {
   exchange.authorize((permissions) => (permissions.mayRun("info") ? undefined : refusalOfCommand("info")));
-  const { askNode, clock, statusTimeoutMs } = exchange.node;
   const members = exchange.node.members();
   if (members.length === 0) throw new Problem("UNAVAILABLE", "this node is starting; try again");
-  const ask = (node: NodeId): Promise<{ readonly text: string } | MissingNode> =>
-    new Promise((resolve) => {
-      const timer = clock.timer(statusTimeoutMs, () => resolve({ node, error: "no response in time" }));
-      const reply = (_: number, response: ClientResponse): void => {
-        timer.cancel();
-        if (response.kind === "value") resolve({ text: fromUtf8(response.value!) });
-        else resolve({ node, error: response.kind === "error" ? response.message : response.kind });
-      };
-      askNode(node, { kind: "activity", subject, user: exchange.caller?.user }, { reply });
-    });
-  const results = await Promise.all(members.map(ask));
-  return {
-    answers: results.filter((result) => "text" in result).map(({ text }) => JSON.parse(text)),
-    missing: results.filter((result) => "error" in result),
-  };
+  const request = { kind: "activity", subject, user: exchange.caller?.user } as const;
+  const { values, missing } = await askMembers(exchange.node, members, request);
+  return { answers: values.map((value) => JSON.parse(fromUtf8(value))), missing };
 }

@@ -3,6 +3,7 @@
 import { AVAILABILITY_MUTANTS } from "./availability.ts";
 import { BACKUP_MUTANTS } from "./backups.ts";
 import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
+import { BUNDLE_MUTANTS } from "./bundles.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
 import { COLD_DISK_MUTANTS } from "./cold-disk.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
@@ -67,6 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...SPLIT_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...BUNDLE_MUTANTS,
   ...PIPELINE_MUTANTS,
   ...READ_MUTANTS,
   ...PLACEMENT_MUTANTS,

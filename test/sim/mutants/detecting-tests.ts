@@ -10,6 +10,26 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/cli/recovery-plan.test.ts": {
     "recovery-takes-the-shortest-log": "the newest log wins: first the term of its last entry, then its",
   },
+  "test/node/bundles.test.ts": {
+    "piece-locks-no-key-that-it-reads": "the keys that a bundle reads or overwrites stay locked",
+    "piece-locks-no-key-that-it-overwrites": "the keys that a bundle reads or overwrites stay locked",
+    "piece-responds-before-its-locks-are-committed": "a group responds only once it has applied its locks",
+    "cut-repeats-no-round": "leaves no trace in the later bundles of its batch",
+    "piece-continues-after-an-abort": "changes no key of a transaction whose part in one group runs too long",
+    "piece-continues-after-half-an-mset": "changes no key of an MSET whose user has just lost",
+    "return-is-not-stored": "stays returned if a copy of it arrives late",
+    "members-of-a-lost-bundle-run-again": "if the outcome of a bundle is unknown",
+    "unused-group-keeps-its-locks": "releases the locks of the groups that no other bundle uses",
+    "piece-edits-the-leaders-copy": "does not edit the leader's copy of a value",
+    "piece-copies-pages-between-shards": "a piece logs the pages that it moves between two shards",
+    "piece-uses-its-groups-time": "keys with one deadline expire together",
+    "bundle-ignores-a-deadline-between-its-locks": "keys with one deadline expire together",
+    "commit-takes-the-lowest-revision": "collections that bundles create one after the other",
+    "bundle-mixes-users": "a connection shares no bundle after",
+  },
+  "src/server/redis/connection/shared-reads.test.ts": {
+    "shared-read-ignores-a-changed-key": "only the read whose keys have changed takes a third round",
+  },
   "src/client/cluster-client.test.ts": {
     "client-retries-writes-of-unknown-outcome":
       "are not sent again without a session, and the error says that they",

@@ -49,7 +49,7 @@ const OUTAGES: readonly Mutant[] = [
     "notRunError(error, this.hasWritten)",
     "notRunError(error, false)",
   ),
-  mutant("write-passes-a-fence", PATIENCE, "this.#fences > 0 && isWrite(request)", "false"),
+  mutant("write-passes-a-fence", PATIENCE, "this.isFenced && isWrite(request)", "false"),
   {
     name: "unknown-write-is-sent-anew",
     file: QUEUE,

@@ -75,7 +75,7 @@ const OF_COORDINATOR: readonly Mutant[] = [
   mutant(
     "batch-keeps-a-key-that-a-later-lock-outdates",
     "src/coordinator/batch.ts",
-    "this.#keys.expiresUntil(this.fetcher.timeMs)",
+    "this.#keys.expiresUntil(this.#fetcher.timeMs)",
     "false",
   ),
 ];

@@ -264,6 +264,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     subject: fc.constantFrom("history" as const, "busiest" as const),
     user: optional(fc.string()),
   }),
+  fc.record({ kind: fc.constant("previewSplit" as const), at: shard, isLocal: fc.boolean() }),
   fc.record({ kind: fc.constant("ping" as const) }),
   fc.record(
     {
@@ -495,6 +496,26 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     shard,
     id: batchId,
     needs,
+  }),
+  fc.record({
+    kind: fc.constant("lockAndRun" as const),
+    shard,
+    end: wholeNumber,
+    id: batchId,
+    nowMs: wholeNumber,
+    wallMs: wholeNumber,
+    revision: wholeNumber,
+    seed: wholeNumber,
+    bytesMax: wholeNumber,
+    pieces: fc.array(
+      fc.record({
+        keyspace: optional(fc.integer({ min: 1, max: 1000 }).map(keyspaceId)),
+        user: optional(fc.string()),
+        isResp3: fc.boolean(),
+        isNoTouch: fc.boolean(),
+        commands: key,
+      }),
+    ),
   }),
   fc.record({ kind: fc.constant("readKeys" as const), shard, needs }),
   fc.record({

@@ -35,6 +35,10 @@ export class GroupMap {
     return ranges;
   }
 
+  shardsOf(group: number): ShardRange {
+    return shardRange(this.#groupOfShard.indexOf(group), this.#groupOfShard.lastIndexOf(group) + 1);
+  }
+
   groupOfKey(key: Uint8Array): number {
     return this.count === 1 ? 0 : this.#groupOfShard[shardOfSlot(slotOf(key), this.#groupOfShard.length)]!;
   }

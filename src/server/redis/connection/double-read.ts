@@ -7,20 +7,17 @@
  * has yet to apply. The first round need not be current, so it uses this node's replicas.
  *
  * Neighboring GETs and MGETs of a pipeline share one double read, and so take effect at the same moment.
+ * The double reads of different connections share their queries (`shared-reads.ts`).
  */
-import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { outcomeOf } from "../../../net/outcome.ts";
 import { needsCoordinator } from "../../../net/retry-policy.ts";
-import {
-  decodeVersionedRead,
-  type VersionedRead,
-  versionedRead,
-} from "../../../redis/commands/versioned-reads.ts";
+import type { VersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { errorText } from "../../../redis/errors.ts";
-import type { CommandContext } from "../context.ts";
-import { type GroupKeys, keysByGroup, queryGroups } from "./group-queries.ts";
+import type { Client } from "./client.ts";
+import { type GroupKeys, keysByGroup } from "./group-queries.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { scopeOf } from "./requests.ts";
 
 /** A string is the error to reply with. `undefined`: the coordinator may do better. */
 type Result = VersionedRead | string | undefined;
@@ -29,12 +26,13 @@ type Result = VersionedRead | string | undefined;
 const ROUNDS_MAX = 4;
 
 export class DoubleRead {
-  readonly #context: CommandContext;
+  readonly #context: Client;
   readonly #commands: readonly PendingCommand[];
   /** The command whose step reads the keys. */
   readonly #name: string;
   readonly #fallBack: () => void;
   readonly #parts: readonly GroupKeys[];
+  readonly #scope: string;
   /** Of the previous round, for each part. */
   #reads: readonly VersionedRead[] = [];
   #reservedBytes = 0;
@@ -43,36 +41,45 @@ export class DoubleRead {
    * Replies to the commands, or calls `fallBack` if the keys keep changing, a group has split, the values are
    * too large, or a GET may have met a collection.
    */
-  constructor(context: CommandContext, commands: readonly PendingCommand[], fallBack: () => void) {
+  constructor(context: Client, commands: readonly PendingCommand[], fallBack: () => void) {
     this.#context = context;
     this.#commands = commands;
     this.#name = commands.length > 1 ? "mget" : commands[0]!.command.name;
     this.#fallBack = fallBack;
     const keys = commands.flatMap(({ key, keys }) => keys ?? [key!]);
-    this.#parts = keysByGroup(context.server.cluster.groupsOf(context.database), keys);
+    const groups = context.server.cluster.groupsOf(context.database);
+    this.#parts = keysByGroup(groups, keys);
+    this.#scope = `${this.#name} ${groups.count} ${scopeOf(context)}`;
     this.#read(1);
   }
 
   #read(round: number): void {
-    const known = this.#reads;
-    const query = {
-      consistency: round === 1 ? "stale" : "linearizable",
-      stepOf: (keys: readonly Uint8Array[], part: number) => versionedRead(this.#name, keys, known[part]),
-      parse: (response: ClientResponse, part: number) =>
-        this.#collect(parse(response, known[part]), known[part]),
-    } as const;
-    queryGroups(this.#context, this.#parts, query, (results) => {
-      if (results.every((result, part) => result !== undefined && result === known[part])) this.#reply();
-      else if (round < ROUNDS_MAX && results.every((result) => typeof result === "object")) {
-        this.#reads = results;
-        this.#read(round + 1);
-      } else this.#giveUp(results.find((result) => typeof result === "string"));
-    });
+    const client = this.#context;
+    const consistency = round === 1 ? "stale" : "linearizable";
+    const kind = { command: this.#name, consistency, name: `${consistency} ${this.#scope}` } as const;
+    const results = new Array<Result>(this.#parts.length);
+    let left = results.length;
+    for (const [part, { group, keys }] of this.#parts.entries()) {
+      const known = this.#reads[part];
+      const done = (result: VersionedRead | ClientResponse): void => {
+        results[part] = "kind" in result ? failureOf(result) : this.#collect(result, known);
+        if (--left === 0) client.server.later(() => this.#endRound(round, results));
+      };
+      client.server.sharedReads.add(kind, group, { client, keys, known, done });
+    }
+  }
+
+  #endRound(round: number, results: readonly Result[]): void {
+    if (results.every((result, part) => result !== undefined && result === this.#reads[part])) this.#reply();
+    else if (round < ROUNDS_MAX && results.every((result) => typeof result === "object")) {
+      this.#reads = results;
+      this.#read(round + 1);
+    } else this.#giveUp(results.find((result) => typeof result === "string"));
   }
 
   /** Counts the values toward the connection's limit. */
-  #collect(result: Result, known: VersionedRead | undefined): Result {
-    if (typeof result !== "object" || result === known) return result;
+  #collect(result: VersionedRead, known: VersionedRead | undefined): Result {
+    if (result === known) return result;
     const bytes = bytesOf(result.values) - bytesOf(known?.values ?? []);
     // The coordinator's response can wait for memory.
     if (bytes > 0 && !this.#context.memory.fits(bytes)) return undefined;
@@ -123,10 +130,8 @@ export class DoubleRead {
   }
 }
 
-function parse(response: ClientResponse, known: VersionedRead | undefined): Result {
-  if (response.kind === "value" && response.value !== undefined)
-    return decodeVersionedRead(decodeResult(response.value).replies[0]!, known);
-  return needsCoordinator(outcomeOf(response)) ? undefined : errorText(response);
+function failureOf(response: ClientResponse): Result {
+  return response.kind === "value" || needsCoordinator(outcomeOf(response)) ? undefined : errorText(response);
 }
 
 function bytesOf(values: VersionedRead["values"]): number {

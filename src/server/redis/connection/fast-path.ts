@@ -24,12 +24,12 @@ import { utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import { WORK } from "../../../time/kinds.ts";
-import { recordCommand } from "../../activity/sampled-requests.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { Client } from "./client.ts";
 import { observerOf } from "./observers.ts";
 import type { BatchSeries, PendingCommand } from "./pending-command.ts";
+import { sampleCommand } from "./sample-command.ts";
 
 type Reused<Request> = { -readonly [Field in keyof Request]: Request[Field] };
 
@@ -221,7 +221,7 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     }
     if (command === GET) server.times.lookedUp(value !== undefined);
     server.times.answered(command, args, client, startedMs, false);
-    if (server.sampler.isDue()) recordCommand(server.sampler, command, args, client);
+    if (server.sampler.isDue()) sampleCommand(client, command, args);
     connection.written();
     return true;
   }

@@ -7,6 +7,7 @@ import { requestOf } from "./local-call.ts";
 
 /** The keys of a command that belong to one group, and their positions among all its keys. */
 export interface GroupKeys {
+  readonly group: number;
   readonly keys: Uint8Array[];
   readonly indexes: number[];
 }
@@ -15,7 +16,7 @@ export function keysByGroup(groups: GroupMap, keys: readonly Uint8Array[]): Grou
   const parts = new Map<number, GroupKeys>();
   for (const [index, key] of keys.entries()) {
     const group = groups.groupOfKey(key);
-    const part = parts.get(group) ?? { keys: [], indexes: [] };
+    const part = parts.get(group) ?? { group, keys: [], indexes: [] };
     part.keys.push(key);
     part.indexes.push(index);
     parts.set(group, part);

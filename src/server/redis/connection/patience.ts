@@ -86,6 +86,11 @@ export class Patience implements RequestHandler {
     return server.outage.mode === "wait" && !isHttp && libraryName !== LIBRARY_NAME;
   }
 
+  /** Whether writes must stay behind a fence (`write-fence.ts`). */
+  get isFenced(): boolean {
+    return this.#fences > 0;
+  }
+
   /** Call it when bytes arrive after the client has been sent the replies to all its earlier ones. */
   beginPipeline(): void {
     this.hasGivenUp = false;
@@ -120,7 +125,7 @@ export class Patience implements RequestHandler {
 
   /** Sends a request once, unless it is a write that must stay behind a fence. */
   send(request: ClientRequest, sink: ReplySink, requestId: number): void {
-    if (this.#fences > 0 && isWrite(request)) sink.reply(requestId, FENCED);
+    if (this.isFenced && isWrite(request)) sink.reply(requestId, FENCED);
     else this.#client.server.guard.unguarded.execute(request, sink, requestId, "forward");
   }
 

@@ -357,7 +357,7 @@ test.each(["group", "connection"] as const)(
   },
 );
 
-test("pipelines that wait for the coordinator do not delay another client's MSET", async () => {
+test("pipelines that wait for the coordinator do not delay another client's MSETNX", async () => {
   const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock: turnClock() });
   const clients = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(port)));
   using other = await RespClient.connect(port);
@@ -366,16 +366,16 @@ test("pipelines that wait for the coordinator do not delay another client's MSET
   using _ = spyOn(Departures.prototype, "at").mockReturnValue(0);
   handler.held = [];
   const { held } = handler;
-  const commands = Array(100).fill(parse("INCR a; INCR b")).flat();
+  const commands = Array(100).fill(parse("INCR a; COPY a b REPLACE")).flat();
   const replies = Promise.all(clients.map((client) => client.pipeline(commands)));
   await waitFor(() => enqueue.mock.calls.length === 2000);
-  const written = other.call("MSET", "{a}x", "1", "{b}x", "1");
+  const written = other.call("MSETNX", "{a}x", "1", "{b}x", "1");
   const steps = (): number[] => held.map(({ request }) => pipelineOf(request as LocalCall).steps.length);
   await waitFor(() => steps().includes(1));
   expect(steps()).toEqual([200, 200, 1]);
   handler.held = undefined;
   for (const request of held) handler.release(request);
-  expect(await written).toBe("+OK");
+  expect(await written).toBe(":1");
   await replies;
   expect(await other.call("MGET", "a", "b")).toBe(`*2\r\n${bulk("1000")}\r\n${bulk("1000")}`);
   for (const client of clients) client.raw.close();
@@ -386,7 +386,7 @@ test("while the coordinator does not respond, the waiting batches are sent toget
   const clients = await Promise.all(Array.from({ length: 5 }, () => RespClient.connect(port)));
   handler.held = [];
   const { held } = handler;
-  for (const client of clients) client.raw.write("INCR a\r\nINCR b\r\n".repeat(150));
+  for (const client of clients) client.raw.write("INCR a\r\nCOPY a b\r\n".repeat(150));
   await waitFor(() => held.length >= 5);
   expect(held.map(({ request }) => request.isCoordinated === true)).toEqual(Array(5).fill(true));
   for (const client of clients) client.raw.close();

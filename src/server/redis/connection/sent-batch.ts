@@ -1,4 +1,5 @@
 import { type CallResult, decodeResult } from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, Query } from "../../../../protocol/messages.ts";
@@ -16,6 +17,7 @@ import { errorText } from "../../../redis/errors.ts";
 import type { BackloggedBatch } from "./backlog-line.ts";
 import { beginSeries } from "./batch-series.ts";
 import { abandonReceipt, mayBlock, waitForElement } from "./blocking-attempts.ts";
+import type { Member } from "./bundler.ts";
 import type { Client } from "./client.ts";
 import { releaseParts, streamReply } from "./long-reads.ts";
 import { RETRY_MS } from "./patience.ts";
@@ -27,7 +29,7 @@ import { type CallOptions, callOf, scoped } from "./requests.ts";
 type Commands = readonly PendingCommand[];
 
 /** What a batch needs from the `Dispatcher` of its connection. */
-export interface BatchOwner {
+export interface BatchOwner extends ReplySink {
   readonly client: Client;
   readonly replies: ReplyQueue;
   /** The connection's batches that wait in the node's `Backlog`. */
@@ -62,7 +64,7 @@ export interface BatchOwner {
  * Each retry starts in a later turn or at the end of this one, because a replica on this node may be
  * delivering the response, and must not get a request until that call returns.
  */
-export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
+export class SentBatch implements ActiveBatch, CallOptions, Member, SentSteps {
   /** A retry or a partial result may shorten this list. The first command always stays. */
   commands: Commands;
   readonly isGuest: boolean;
@@ -70,13 +72,13 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   hasRested = false;
   /** Set once the batch has waited in the `Backlog`. */
   backlogged: BackloggedBatch | undefined = undefined;
-  readonly #owner: BatchOwner;
+  readonly owner: BatchOwner;
   /** The latest request, if it was a query. */
   #query: Query | undefined = undefined;
   #staleAttempts = 0;
 
   constructor(owner: BatchOwner, commands: Commands, isGuest: boolean) {
-    this.#owner = owner;
+    this.owner = owner;
     this.commands = commands;
     this.isGuest = isGuest;
     this.first.batch = this;
@@ -90,6 +92,11 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     return this.commands.length;
   }
 
+  /** Only the member of a bundle has writes behind leading reads. */
+  get isReadOnly(): boolean {
+    return this.first.isReadOnly && !(this.isGuest && this.commands.some(({ writes }) => writes));
+  }
+
   get isBlocking(): boolean {
     return this.commands.some(mayBlock);
   }
@@ -98,12 +105,28 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     return this.first.isDivisibleRead;
   }
 
+  send(): void {
+    const isCoordinated = this.isGuest || this.first.plan === "coordinated";
+    const mayJoin = isCoordinated && this.backlogged === undefined;
+    if (!mayJoin || !this.owner.client.server.bundler.add(this)) this.sendUnbundled();
+  }
+
+  executed(replies: readonly Uint8Array[]): void {
+    const { owner, commands, first } = this;
+    if (owner.replies.pendingAt(first.position) === undefined) return;
+    try {
+      owner.writeReplies(commands, { replies, messages: [] }, 0);
+    } catch (error) {
+      owner.fail(first.position, error, commands);
+    }
+  }
+
   /**
    * A blocking command does not queue behind the backlog, where its place among the waiters would not count.
    */
-  send(): void {
+  sendUnbundled(): void {
     const { blocking, isReadOnly, tracking } = this.first;
-    const { connection, server } = this.#owner.client;
+    const { connection, server } = this.owner.client;
     const isHeld = server.backlog.holds(this);
     if (isHeld || connection.hasLeft || server.time.stalls.isCatchingUp) this.#separatePops();
     if (blocking === undefined && isHeld) this.#joinBacklog();
@@ -112,7 +135,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   }
 
   received(response: ClientResponse): void {
-    const { client, replies } = this.#owner;
+    const { client, replies } = this.owner;
     const value = response.kind === "value" ? response.value : undefined;
     try {
       const result = value === undefined ? undefined : decodeResult(value);
@@ -127,12 +150,14 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       if (result === undefined) this.#fail(response);
       else this.#finish(outcome, result, value!.length);
     } catch (error) {
-      this.#owner.fail(this.first.position, error, this.commands);
+      this.owner.fail(this.first.position, error, this.commands);
     }
   }
 
   #sendNow(): void {
-    const owner = this.#owner;
+    const owner = this.owner;
+    if (this.first.isReadOnly && !this.isReadOnly)
+      this.#shorten(this.commands.findIndex(({ writes }) => writes));
     const { commands, first } = this;
     if (owner.cancels(commands)) return;
     try {
@@ -149,19 +174,19 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   #request(request: ClientRequest): void {
     if (request.kind === "query") this.#query = request;
-    this.#owner.send(request, this.first.position);
-    if (request.kind === "call") this.#owner.client.server.settlements.flush();
+    this.owner.send(request, this.first.position);
+    if (request.kind === "call") this.owner.client.server.settlements.flush();
   }
 
   #joinBacklog(): void {
-    const owner = this.#owner;
+    const owner = this.owner;
     owner.backlogged.push(this);
     owner.client.server.backlog.add(this, () => this.#leaveBacklog());
     if (owner.client.connection.hasGivenUp) owner.cancelBacklog();
   }
 
   #leaveBacklog(): void {
-    const owner = this.#owner;
+    const owner = this.owner;
     const { commands, first } = this;
     owner.backlogged.splice(owner.backlogged.indexOf(this), 1);
     if (first.stage === undefined || !commands.some((pending) => owner.holds(pending))) this.#sendNow();
@@ -184,12 +209,12 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   }
 
   #remedyOf(reason: RetryReason): Remedy | undefined {
-    const { client } = this.#owner;
-    const { command, isReadOnly, plan, plannedGroups } = this.first;
+    const { client } = this.owner;
+    const { command, plan, plannedGroups } = this.first;
     if (reason === "staleAttempt") this.#staleAttempts++;
     return remedyOf(reason, {
       length: this.length,
-      isReadOnly,
+      isReadOnly: this.isReadOnly,
       isStaleRead: this.#query?.consistency === "stale",
       isTranslatable: command.translate !== undefined,
       runsInParts: command.row.runsInParts === true,
@@ -202,7 +227,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   /** Prepares another attempt, or returns `false` if the policy allows none. */
   #retries({ reason, restMs }: Retry, response: ClientResponse): boolean {
-    const owner = this.#owner;
+    const owner = this.owner;
     const { client } = owner;
     const { first } = this;
     const remedy = this.#remedyOf(reason);
@@ -252,7 +277,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   }
 
   #waitsForOutage(response: ClientResponse): boolean {
-    const owner = this.#owner;
+    const owner = this.owner;
     const { first } = this;
     if (first.blocking === undefined)
       return owner.client.patience.repeats(
@@ -268,13 +293,13 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   /** A pop for a client that has left would lose its element. */
   #repeat(): void {
-    const { connection, server } = this.#owner.client;
+    const { connection, server } = this.owner.client;
     if (this.first.mayBlock && connection.hasLeft) connection.finish();
     else server.guard.later(() => this.send());
   }
 
   #finish(outcome: Outcome, result: CallResult, bytes: number): void {
-    const owner = this.#owner;
+    const owner = this.owner;
     if (outcome.kind !== "partlyDone") owner.writeReplies(this.commands, result, bytes);
     else if (outcome.left === "steps") {
       this.#shorten(outcome.executed);
@@ -292,13 +317,15 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   }
 
   #fail(response: ClientResponse): void {
-    const owner = this.#owner;
+    const owner = this.owner;
     const { commands, first } = this;
     const hasNoEffect = response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     if (response.kind === "error") {
       owner.client.server.handler.countError?.(response.error);
       if (!hasNoEffect) for (const pending of commands) abandonReceipt(owner.client, pending);
     }
+    // The error of a leading read must not invite the client to repeat the writes behind it.
+    if (!hasNoEffect && first.isReadOnly && !this.isReadOnly) owner.client.patience.hasWritten = true;
     // A node that rejects writes may still serve reads. But if the call may have run, its reads fail too,
     // because a retry could see a write that the client sent after the read.
     const retriesReads = first.writes && hasNoEffect;
@@ -309,7 +336,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   /** Keeps the first `length` commands, and returns the others to the queue. */
   #shorten(length: number): void {
-    this.#owner.putBack(this.commands.slice(length));
+    this.owner.putBack(this.commands.slice(length));
     this.commands = this.commands.slice(0, length);
   }
 
