@@ -22,9 +22,10 @@ export interface ReplySink {
   /**
    * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead.
    * `isDelayed`: it has waited for a leader. Other requests may come from a client that does not wait for
-   * responses, but expects its writes to be applied.
+   * responses, but expects its writes to be applied. `mayHaveRun`: the outcome of an earlier attempt is
+   * unknown.
    */
-  withdraws?(requestId: number, isDelayed: boolean): boolean;
+  withdraws?(requestId: number, isDelayed: boolean, mayHaveRun?: boolean): boolean;
   /**
    * Asked before a write with an unknown outcome fails with TIMEOUT. `true`: its client prefers to wait for
    * the outcome, so the node keeps trying to learn it.

@@ -235,6 +235,7 @@ export class CoordinatorBatch {
     const { deps, isOver } = this.#context;
     const keys = this.#keys;
     if (!isLong && usedBytes < PROGRESS_BYTES) return;
+    this.runs.hasFetchedWhole ||= isLong;
     const limit = fetchedBytesMax(deps);
     const bytesMax = isLong ? limit : Math.min(limit, WHOLE_FACTOR * usedBytes);
     for (let before = -1; keys.bytes > before && !isOver(); ) {

@@ -160,8 +160,15 @@ export class Coordinator {
       withdraws: (_id, isDelayed) => sink.withdraws?.(requestId, isDelayed) === true,
       isPatient: () => sink.isPatient?.(requestId) === true,
     };
-    if (host.disk.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
+    const { readOnlyReason } = host.disk;
+    if (readOnlyReason !== undefined && this.#mayBeUnlocked(request))
       this.#unlockedReads(replica).add(request, sink, requestId);
+    else if (
+      readOnlyReason !== undefined &&
+      request.kind === "query" &&
+      pipelineOf(request).pieces !== undefined
+    )
+      sink.reply(requestId, errorResponse("READ_ONLY", readOnlyReason));
     else this.#start(replica).add(request, queued, requestId);
     // Count last, so that an exception above leaves the count unchanged.
     if (writes) this.#openWrites++;

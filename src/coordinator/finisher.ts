@@ -5,6 +5,7 @@ import { type BatchId, SHARD_LIST } from "../../protocol/log/batch-commands.ts";
 import { decodeMutations, encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
 import { hasShard } from "../../protocol/shard-range.ts";
 import type { CommitRecord } from "../replica/locks/commit-records.ts";
+import { LARGE_RETRY_MS } from "../time/pauses.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
@@ -174,7 +175,9 @@ export class Finisher {
     // If the group has split, it acknowledges only the shards that it still serves. The rest stay in `due`,
     // and `#send` sends the outcome to their new group.
     const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));
-    if (acknowledged.length === 0) await pause(this.#deps, RETRY_MS);
+    // Each attempt with a large part makes both nodes pause.
+    const isLarge = parts.get(name)!.length > this.#deps.host.time.pauses.largeBytes;
+    if (acknowledged.length === 0) await pause(this.#deps, isLarge ? LARGE_RETRY_MS : RETRY_MS);
     for (const shard of acknowledged) due.delete(shard);
     for (const shard of shards) inFlight.delete(shard);
     this.#send();

@@ -19,9 +19,9 @@ export class KeySearch {
   rounds = 0;
   /** The time of the rounds that have made little progress. */
   spentMs = 0;
-  /** Whether a run has reached the usual limit of CPU time, and how many runs have gone beyond it. */
+  /** Whether a run has reached the usual limit of CPU time, and whether one has gone beyond it. */
   isLong = false;
-  longRuns = 0;
+  hasRunLong = false;
   /** The undeclared keys that its runs have used. A later batch locks them at once. */
   readonly found: Need[] = [];
 

@@ -117,6 +117,8 @@ export class Runs {
   isProvisional = false;
   /** Whether the batch has several requests. */
   isShared = false;
+  /** Whether the batch has tried to fetch all pages for a long run. */
+  hasFetchedWhole = false;
   #hasUndoneChanges = false;
 
   constructor(
@@ -216,7 +218,12 @@ export class Runs {
         this.#firstInDoubt ??= { undo, index, misses };
       },
       stepEnded: (): void => void steps++,
-      admitsLongRun: (): "first" | "again" | undefined => this.#admitsLongRun(pending, misses),
+      longRuns: {
+        admits: () => this.#admitsLongRun(pending, misses),
+        begun: (): void => {
+          pending.search.hasRunLong = true;
+        },
+      },
     };
     this.#keys.misses = misses;
     const fullShards = this.#keys.fullShardsIn(request.keyspace);
@@ -311,12 +318,13 @@ export class Runs {
    */
   #admitsLongRun(pending: PendingRequest, misses: Misses): "first" | "again" | undefined {
     if (hasSeveralSteps(pending) || misses.errors > 0) return undefined;
-    if (this.isShared || this.#keys.remainingPages(fetchedBytesMax(this.#deps)).length > 0) {
-      pending.search.isLong = true;
-      misses.reject();
-      return undefined;
-    }
-    return pending.search.longRuns++ === 0 ? "first" : "again";
+    const lacksPages =
+      !this.hasFetchedWhole && this.#keys.remainingPages(fetchedBytesMax(this.#deps)).length > 0;
+    if (!this.isShared && !lacksPages) return pending.search.hasRunLong ? "again" : "first";
+    pending.search.isLong = true;
+    pending.isAlone ||= this.isShared;
+    misses.reject();
+    return undefined;
   }
 
   #clockOf(pending: PendingRequest): ReplayedClock {

@@ -85,11 +85,15 @@ export interface Trial {
    * run even if its guesses were right.
    */
   undoLater(undo: () => boolean): void;
-  /**
-   * Called when a step has reached its usual limit of CPU time. It may become a long step unless the result
-   * is `undefined`. `again`: an earlier run of the step was long too.
-   */
-  admitsLongRun?(): "first" | "again" | undefined;
+  /** Without it, no step may run long. */
+  readonly longRuns?: {
+    /**
+     * Called when a step has reached its usual limit of CPU time. It may become a long step unless the result
+     * is `undefined`. `again`: an earlier run of the step was long too.
+     */
+    admits(): "first" | "again" | undefined;
+    begun(): void;
+  };
   /** Called after each step that gets a reply. */
   stepEnded(): void;
 }

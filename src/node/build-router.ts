@@ -12,6 +12,7 @@ import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { failureResponse } from "../net/request-failure.ts";
 import { CoordinatorRouter } from "../routing/coordinator-router.ts";
 import { FeedRouter } from "../routing/feed-router.ts";
 import { Forwarder, type ForwarderDependencies } from "../routing/forwarder.ts";
@@ -225,7 +226,10 @@ export function buildRouter(
     compareShard: (request) => services.components!.digests.answer(request),
     maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),
     stepLimits,
-    previewSplit: (request) => previewSplit(services, dependencies, request),
+    previewSplit: (request) =>
+      previewSplit(services, dependencies, request).catch((error) =>
+        failureResponse(error, services.env.log),
+      ),
     activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
     memberStatus: () => ({ kind: "nodeStatus", status: memberStatus() }),

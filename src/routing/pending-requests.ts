@@ -63,7 +63,7 @@ export class PendingRequest {
 
   /** Whether to cancel the request instead of sending it, because its client has disconnected. */
   get isWithdrawn(): boolean {
-    return this.sink.withdraws?.(this.requestId, this.isDelayed) === true;
+    return this.sink.withdraws?.(this.requestId, this.isDelayed, this.mayHaveHappened) === true;
   }
 
   /**

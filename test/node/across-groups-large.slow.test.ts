@@ -1,5 +1,6 @@
 /** A step that works in one group also works across groups, at sizes far above the usual ones. */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
+import { Fetcher } from "../../src/coordinator/fetcher.ts";
 import { Finisher } from "../../src/coordinator/finisher.ts";
 import { Runs } from "../../src/coordinator/runs.ts";
 import { Pauses } from "../../src/time/pauses.ts";
@@ -113,4 +114,20 @@ test("a replicated coordinator runs an MSET of 200,000 keys", async () => {
   using client = await start({}, 3);
   expect(await client.call("MSET", ...range(200_000, (i) => [`many:${i}`, "v"]).flat())).toBe("+OK");
   expect(await client.call("DBSIZE")).toBe(":200000");
+});
+
+test("a script runs long although the pages that it does not read never arrive", async () => {
+  using client = await start();
+  await fill(client, "RPUSH", A, 20_000, (i) => [`${i}`.padEnd(100, "x")]);
+  const { fetch } = Fetcher.prototype;
+  spyOn(Fetcher.prototype, "fetch").mockImplementation(function (this: Fetcher, needs) {
+    return fetch.call(
+      this,
+      needs.filter(({ kind }) => kind !== "page"),
+    );
+  });
+  using runs = spyOn(Runs.prototype, "add");
+  const script = `local start = os.clock() while os.clock() < start + 2.5 do end return redis.call("LLEN", KEYS[1])`;
+  expect(await client.call("EVAL", script, "2", A, B)).toBe(":20000");
+  expect(runs).toHaveBeenCalledTimes(2);
 });

@@ -7,11 +7,13 @@ import { errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { decodeMutations } from "../../protocol/log/mutations.ts";
 import { CoordinatorBatch } from "../../src/coordinator/batch.ts";
+import { BundleBatch } from "../../src/coordinator/bundle-batch.ts";
 import { CpuLimitExceeded } from "../../src/data/work-meter.ts";
 import { Execution } from "../../src/redis/runner/execution.ts";
+import { RedisRunner } from "../../src/redis/runner/runner.ts";
 import { Participant } from "../../src/replica/locks/participant.ts";
 import { Replica } from "../../src/replica/replica.ts";
-import { Bundler } from "../../src/server/redis/connection/bundler.ts";
+import { Bundler, type Member } from "../../src/server/redis/connection/bundler.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard, split } from "../support/server/groups.ts";
 import type { HeldRequest } from "../support/server/interceptor.ts";
@@ -428,4 +430,66 @@ test("the bundles of a node wait no longer than half a second for a silent coord
   handler.held = undefined;
   for (const request of held) handler.release(request);
   expect(await Promise.all(replies)).toEqual(Array(5).fill("+OK"));
+});
+
+test("a transaction with IMPORTMARK, whose key only names a shard, keeps all its writes", async () => {
+  await using cluster = await start();
+  const { client } = cluster;
+  const mark = ["IMPORTMARK", B, "SET", "", "v1"];
+  using runs = spyOn(Participant.prototype, "lockAndRun");
+  await client.pipeline([["MULTI"], mark, ["SET", B, "x"], ["SET", C, "x"], ["EXEC"]]);
+  expect(await client.call("EXISTS", B, C)).toBe(":2");
+  expect(runs).not.toHaveBeenCalled();
+});
+
+test("a group cuts a piece that writes a key which it has not named", async () => {
+  await using cluster = await start();
+  const { declaredKeys } = RedisRunner.prototype;
+  using declared = spyOn(RedisRunner.prototype, "declaredKeys");
+  declared.mockImplementationOnce(() => []);
+  declared.mockImplementation(declaredKeys);
+  expect(await cluster.client.call("MSET", A, "1", B, "1")).toBe("+OK");
+  expect(await cluster.client.call("EXISTS", A, B)).toBe(":2");
+});
+
+test("a client that leaves during a failover does not cost the other members their replies", async () => {
+  await using cluster = await start({ timings: { tickMs: 5, electionTimeoutMs: 1000 } }, 3);
+  const leader = cluster.nodes.find(({ node }) => node.components!.host.replicaOf(shardId(0))!.isLeader)!;
+  const { port } = cluster.nodes.find((node) => node !== leader)!;
+  const [staying, leaving] = [await cluster.connect(port), await cluster.connect(port)];
+  using decide = spyOn(BundleBatch.prototype, "decide").mockImplementationOnce(() => new Promise(() => {}));
+  const { add } = Bundler.prototype;
+  const members: Member[] = [];
+  using _ = spyOn(Bundler.prototype, "add").mockImplementation(function (this: Bundler, member) {
+    if (members.push(member) === 2) for (const each of members) expect(add.call(this, each)).toBe(true);
+    return members.length <= 2 || add.call(this, member);
+  });
+  const replies = staying.pipeline(parse(`MULTI; INCR ${A}; INCR ${B}; EXEC`));
+  leaving.raw.write(`MSET ${C} 1 ${D} 1\r\n`);
+  await eventually("the coordinator has the bundle", () => decide.mock.calls.length > 0);
+  leaving.raw.close();
+  await eventually("the client has left", () => members.some(({ owner }) => owner.client.connection.hasLeft));
+  const stopped = leader.node.stop();
+  expect((await replies).at(-1)).toBe("*2\r\n:1\r\n:1");
+  await stopped;
+});
+
+test("with a full disk, the coordinator runs no bundle of reads", async () => {
+  await using cluster = await start();
+  const { fs, node } = cluster.nodes[0]!;
+  const { host } = node.components!;
+  await cluster.client.pipeline(parse(`MSET ${A} 1 ${B} 2; PING; MGET ${A} ${B}`));
+  await eventually("the locks are released", () =>
+    [0, 1].every((at) => !host.replicaOf(shardId(at))!.locks.held),
+  );
+  fs.capacityBytes = 0;
+  await eventually("the disk is full", async () => {
+    (await cluster.connect()).raw.write(`SET ${D} ${LONG}\r\n`);
+    return host.disk.readOnlyReason !== undefined;
+  });
+  using decide = spyOn(BundleBatch.prototype, "decide");
+  const replies = await cluster.client.pipeline(parse(`MULTI; GET ${A}; GET ${B}; EXEC`));
+  fs.capacityBytes = Number.POSITIVE_INFINITY;
+  expect(replies.at(-1)).toBe(`*2\r\n${bulk("1")}\r\n${bulk("2")}`);
+  expect(decide).not.toHaveBeenCalled();
 });

@@ -1,6 +1,6 @@
 /**
  * Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits
- * only when its members have changed, and only after an operator has asked for splits.
+ * only when it has grown, and only after an operator has asked for splits.
  */
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
@@ -47,18 +47,20 @@ export function splitChoice(
   isUp: (node: NodeId) => boolean,
 ): SplitChoice {
   const settings = currentSettings(metadata);
-  const members = Object.entries(metadata.nodes)
-    .filter(([, { state }]) => state === "member")
+  const running = Object.entries(metadata.nodes)
+    .filter(([id, { state }]) => state === "member" && isUp(nodeId(id)))
     .map(([id, { replaces }]) => ({ id: nodeId(id), replaces }));
-  const counted = withoutReplaced(members.filter(({ id }) => isUp(id)))
+  const counted = withoutReplaced(running)
     .map(({ id }) => id)
     .sort();
   const nodes = counted.length;
-  // Seven nodes need more groups than eight, but the outage of a node must not cause a split.
-  const targetGroups = Math.min(
-    groupCountFor(nodes, settings),
-    groupCountFor(withoutReplaced(members).length, settings),
+  // Seven nodes need more groups than eight, but a cluster must not split when it loses a node.
+  const absent = Object.entries(metadata.nodes).filter(
+    ([id, { successor }]) =>
+      successor === "" && !running.some((node) => node.id === id || node.replaces === id),
   );
+  const sizes = Array.from({ length: absent.length + 1 }, (_, more) => nodes + more);
+  const targetGroups = Math.min(...sizes.map((size) => groupCountFor(size, settings)));
   const none = { nodes, targetGroups, spares: [], down: [], due: [] };
   const groups = groupsOf(metadata.shards);
   if (groups.length === settings.shards) return { ...none, reason: "groupPerShard" };

@@ -1,6 +1,8 @@
 /** Decodes and encodes the log entries of a data group. */
+
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { INDEX_ZERO } from "../../../protocol/ids.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import { decodeMutations, isKeyMutation, type KeyMutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
@@ -46,6 +48,7 @@ export function encodeCommands(commands: readonly LogCommand[], timeMs: number):
     giveBack: () => {},
     copy: (bytes) => bytes,
   });
-  for (const command of commands) assert(encoder.add(command), "a repaired log entry is too long");
+  for (const command of commands)
+    assert(encoder.add(command, LARGE_FRAME_BYTES_MAX), "a repaired log entry is too long");
   return encoder.take(timeMs, INDEX_ZERO);
 }

@@ -6,7 +6,7 @@ import { type KeyNeed, type LockAndRun, NO_ROOM_YET } from "../../../protocol/cl
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { BATCH_REVISIONS } from "../../../protocol/log/batch-commands.ts";
-import { encodeMutations } from "../../../protocol/log/mutations.ts";
+import { encodeMutations, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
 import { hasShard, type ShardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
@@ -17,12 +17,14 @@ import { EditedEntry } from "../../data/edited-entry.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { OVERRUN_MS_MAX } from "../../time/time-budget.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
 import type { GroupData } from "../state/group-data.ts";
+import { isHidden } from "../state/hidden-keyspaces.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { Overlay } from "../write/overlay.ts";
 import type { StoredKeys } from "../write/stored-keys.ts";
@@ -55,6 +57,8 @@ export class PieceRuns {
   readonly #request: LockAndRun;
   readonly #calls: readonly (Call & LocalCall)[];
   readonly #addedBytes = new Map<KeyspaceId | undefined, number>();
+  #keys: ReadonlySet<Uint8Array> | undefined;
+  #names: ReadonlySet<string> | undefined;
   #steps = 0;
   #revision: number;
 
@@ -134,9 +138,21 @@ export class PieceRuns {
     this.#revision = transaction.writes.finalRevision;
     if (!(result instanceof Uint8Array) || this.#steps < call.pipeline!.steps.length)
       return { kind: "cut", step: this.#steps };
+    // The finish would drop a write without a lock, and with it all writes of its shard.
+    if (!transaction.writes.mutations().every(this.#isLocked)) return NOT_BEGUN;
     this.#addedBytes.set(keyspace, addedBytes + transaction.writes.sizes.addedBytes);
     return { kind: "executed", result: result.slice() };
   }
+
+  /** Most commands write the very array that they have named. */
+  readonly #isLocked = (mutation: Mutation): boolean => {
+    if (!isKeyMutation(mutation)) return mutation.kind !== "clear";
+    if (isHidden(mutation.keyspace)) return false;
+    this.#keys ??= new Set(this.needs.map(({ key }) => key));
+    if (this.#keys.has(mutation.key)) return true;
+    this.#names ??= new Set(this.needs.map(({ keyspace, key }) => `${keyspace} ${nameOfBytes(key)}`));
+    return this.#names.has(`${mutation.keyspace} ${nameOfBytes(mutation.key)}`);
+  };
 }
 
 function callOf({ keyspace, user, isResp3, isNoTouch, commands }: SentPiece): Call & LocalCall {

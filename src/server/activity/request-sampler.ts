@@ -145,11 +145,13 @@ export class RequestSampler {
   }
 }
 
-/** Of many keys, only some count. */
-export function slotSpanOf(keys: readonly Uint8Array[]): SlotSpan | undefined {
+/** Of a long list of keys, only some count. */
+export function slotSpanOf(...lists: readonly (readonly Uint8Array[])[]): SlotSpan | undefined {
   const slots: number[] = [];
-  const stride = Math.ceil(keys.length / KEYS_PER_SAMPLE_MAX);
-  for (let at = 0; at < keys.length; at += stride) slots.push(slotOf(keys[at]!));
+  for (const keys of lists) {
+    const stride = Math.ceil(keys.length / KEYS_PER_SAMPLE_MAX);
+    for (let at = 0; at < keys.length; at += stride) slots.push(slotOf(keys[at]!));
+  }
   return slots.length === 0 ? undefined : { low: Math.min(...slots), high: Math.max(...slots) };
 }
 

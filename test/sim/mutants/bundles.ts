@@ -75,6 +75,13 @@ export const BUNDLE_MUTANTS: readonly Mutant[] = [
     "Math.max(0, ...used.map(",
     "Math.min(2 ** 40, ...used.map(",
   ),
+  mutant(
+    "piece-writes-an-unlocked-key",
+    PIECES,
+    "!transaction.writes.mutations().every(this.#isLocked)",
+    "false",
+  ),
+  mutant("one-member-withdraws-a-sent-bundle", BUNDLER, "if (mayHaveRun && ", "if (false && "),
   mutant("bundle-mixes-users", "src/server/redis/connection/requests.ts", "{identity.user}`", "{0}`"),
   mutant(
     "shared-read-ignores-a-changed-key",

@@ -25,6 +25,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "piece-uses-its-groups-time": "keys with one deadline expire together",
     "bundle-ignores-a-deadline-between-its-locks": "keys with one deadline expire together",
     "commit-takes-the-lowest-revision": "collections that bundles create one after the other",
+    "piece-writes-an-unlocked-key": "a group cuts a piece that writes a key which it has not named",
+    "one-member-withdraws-a-sent-bundle": "a client that leaves during a failover",
     "bundle-mixes-users": "a connection shares no bundle after",
   },
   "src/server/redis/connection/shared-reads.test.ts": {

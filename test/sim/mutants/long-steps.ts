@@ -26,7 +26,7 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant(
     "runaway-gets-no-penalty",
     "src/redis/runner/runner.ts",
-    "this.#longSteps.penalize(nameOfStep(step, this.#node), sizeError);",
+    "else this.#longSteps.penalize(name, sizeError);",
     ";",
   ),
   mutant("large-data-announces-no-pause", PAUSES, "if (bytes <= this.largeBytes) return;", "return;"),

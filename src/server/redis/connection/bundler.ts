@@ -159,6 +159,7 @@ class SentBundle implements ReplySink {
   readonly #done: (culprits: readonly Client[] | undefined) => void;
   /** The group of each piece. */
   readonly #groups: number[] = [];
+  #isWithdrawn = false;
 
   /** `done` gets `undefined` after a success, and otherwise the connections whose steps were cut. */
   constructor(joined: readonly Joined[], done: (culprits: readonly Client[] | undefined) => void) {
@@ -207,9 +208,17 @@ class SentBundle implements ReplySink {
       member.executed(divided.join(divided.groups.map((group) => replies[group]!.next().value!)));
   }
 
-  /** One member that is withdrawn makes the others go by themselves. */
-  withdraws(_id: number, isDelayed: boolean): boolean {
-    return this.#joined.some(({ member }) => member.owner.withdraws?.(positionOf(member), isDelayed));
+  /**
+   * If one member is withdrawn, the others go by themselves. But once the bundle may have run, they need its
+   * outcome.
+   */
+  withdraws(_id: number, isDelayed: boolean, mayHaveRun = false): boolean {
+    if (mayHaveRun && !this.#joined.every(({ member }) => member.owner.client.connection.hasLeft))
+      return false;
+    this.#isWithdrawn = this.#joined.some(({ member }) =>
+      member.owner.withdraws?.(positionOf(member), isDelayed),
+    );
+    return this.#isWithdrawn;
   }
 
   isPatient(): boolean {
@@ -229,7 +238,7 @@ class SentBundle implements ReplySink {
   #fail(response: ClientResponse): void {
     const outcome = outcomeOf(response);
     const isRefusal = response.kind === "error" && ERRORS[response.error].outcome === "notDone";
-    const isOutage = outcome.kind === "retry" && outcome.reason === "unavailable";
+    const isOutage = outcome.kind === "retry" && outcome.reason === "unavailable" && !this.#isWithdrawn;
     this.#done([]);
     for (const { member } of this.#joined)
       if (isRefusal && !isOutage) sendLater(member);

@@ -104,8 +104,9 @@ export function isSeparable({ command, key, bytes, group, mayBlock, mayPublish }
   return usesNamedKeys(command) && (group !== SEVERAL_GROUPS || JOINS.has(command.name));
 }
 
-function usesNamedKeys({ isScript, row }: Command): boolean {
-  return !isScript && row.hasUnnamedKeys !== true;
+/** The key of IMPORTMARK only names a shard. */
+function usesNamedKeys({ name, isScript, row }: Command): boolean {
+  return !isScript && row.hasUnnamedKeys !== true && name !== "importmark";
 }
 
 function arrayOf(items: readonly Uint8Array[]): Uint8Array {

@@ -11,6 +11,7 @@ import type { Client } from "./client.ts";
 /** How far a sample looks into the commands that are pipelined behind it. */
 const AHEAD_BYTES = 2048;
 const AHEAD_COMMANDS = 4;
+const WATCHED_KEYS = 16;
 
 /**
  * Records a command for which the node's sampler is due, with the slots of the commands that accompany it.
@@ -24,7 +25,10 @@ export function sampleCommand(
   const sample = recordCommand(server.sampler, command, args, client);
   if (sample.slots === undefined) return;
   if (transaction !== undefined)
-    sample.blockSlots = slotSpanOf(transaction.keys.concat(watched.all.map(({ key }) => key)));
+    sample.blockSlots = slotSpanOf(
+      transaction.keys,
+      watched.all.slice(0, WATCHED_KEYS).map(({ key }) => key),
+    );
   if (input.bufferedBytes > 0)
     sample.pipelineSlots = slotSpanOf([keysIn(command, args)[0]!, ...firstKeysIn(input.peek(AHEAD_BYTES))]);
 }
