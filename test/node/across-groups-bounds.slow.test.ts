@@ -79,13 +79,13 @@ test("a step with too many keys for a replicated coordinator locks nothing, and 
     ["MSETNX", C, "1", D, "1"],
     ["MULTI"],
     ["FLUSHDB"],
-    ["MSETNX", ...range(100_001, (i) => [`many:${i}`, "v"]).flat()],
+    ["MSETNX", ...range(131_073, (i) => [`many:${i}`, "v"]).flat()],
     ["EXEC"],
     ["MSETNX", "many:0", "1", "many:1", "1"],
   ]);
   expect([replies[0], ...replies.slice(-2)]).toEqual([
     ":1",
-    expect.stringContaining("may name at most 100000 keys"),
+    expect.stringContaining("may name at most 131072 keys"),
     ":1",
   ]);
   expect(Math.max(...counts.keysByBatch.values())).toBeLessThanOrEqual(4);
@@ -185,11 +185,11 @@ test("a step with a long search for its keys lets others pass, and fails alone",
       workedMs += 100;
       nodes[0]!.node.components!.host.keepAlive();
     }
-    write ??= client.call("MSET", C, "1", D, "1");
+    write ??= client.call("MSETNX", C, "1", D, "1");
     return isAdded;
   });
   expect(await searcher.call("EVAL", CHAIN, "2", A, B, "link:0")).toContain("must find its keys");
-  expect(await write).toBe("+OK");
+  expect(await write).toBe(":1");
   expect(slowRunsBeforeWrite).toBeLessThan(8);
   expect(slowRuns).toBeLessThanOrEqual(10);
 });

@@ -160,13 +160,13 @@ test("slow reads on a full disk expire in the queue, with an error that names th
   fs.capacityBytes = fs.usedBytes;
   const waiting = client.call("SET", "filler", "x".repeat(1024 * 1024));
   await eventually("a full disk", () => log.lines.join().includes("is full"));
-  // The first read waits until all have arrived, and each takes a little less than the two seconds that
+  // The first read waits until all have arrived, and each takes clearly less than the two seconds that
   // would begin a pause.
   using added = spyOn(UnlockedReads.prototype, "add");
   using runs = spyOn(Runs.prototype, "add");
   const arrived = eventually("all reads", () => added.mock.calls.length === readers.length);
   intercept(() => arrived.then(() => undefined));
-  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 1900 * runs.mock.calls.length);
+  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 1600 * runs.mock.calls.length);
   const replies = await Promise.all(readers.map((reader) => reader.call("EVAL_RO", "return 1", "2", A, B)));
   for (const reader of readers) reader.raw.close();
   expect(replies.filter((reply) => reply.includes("a disk is full")).length).toBeGreaterThanOrEqual(7);

@@ -158,9 +158,9 @@ test("a blocked client that has left takes no element", async () => {
 
 test("RENAME of a collection beyond the limit is refused and loses nothing", async () => {
   const element = "x".repeat(MIB / 2);
-  for (let i = 0; i < 28; i++) await client.call("RPUSH", A, element);
+  for (let i = 0; i < 36; i++) await client.call("RPUSH", A, element);
   expect(await client.call("RENAME", A, B)).toMatch(/^-ERR .*(large|bytes|MiB)/);
-  expect(await client.pipeline([A, B].map((key) => ["LLEN", key]))).toEqual([":28", ":0"]);
+  expect(await client.pipeline([A, B].map((key) => ["LLEN", key]))).toEqual([":36", ":0"]);
   await client.call("LTRIM", A, "0", "19");
   expect(await client.call("RENAME", A, B)).toBe("+OK");
   expect(await client.call("LINDEX", B, "19")).toBe(bulk(element));
