@@ -54,7 +54,7 @@ export function* checkTransactions(cluster: ClusterStatus): Iterable<Finding> {
   yield finding(
     "note",
     null,
-    `${steps} atomic steps of the last two minutes used several Raft groups; they take more round trips, and all run on ${cluster.shards[COORDINATOR_SHARD]!.leader}${prefixText(cluster)}`,
+    `${steps} atomic steps of the last two minutes used several Raft groups; they take more round trips, and are all committed by ${cluster.shards[COORDINATOR_SHARD]!.leader}${prefixText(cluster)}`,
     `To make them faster, ${KEEP_TOGETHER}`,
   );
 }

@@ -16,23 +16,10 @@ import type { Clock, Timer } from "../../../env/env.ts";
 import { outcomeOf } from "../../../net/outcome.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { GroupMap } from "../cluster/group-map.ts";
-import type { Client } from "./client.ts";
+import type { Client, Member } from "./client.ts";
 import { DividedSteps } from "./divided-steps.ts";
 import { HEADER_BYTES, localCall } from "./local-call.ts";
-import type { PendingCommand } from "./pending-command.ts";
 import { scoped, scopeOf, sendShared } from "./requests.ts";
-
-/** What the bundler needs from a `SentBatch`. */
-export interface Member {
-  readonly commands: readonly PendingCommand[];
-  readonly isReadOnly: boolean;
-  /** The connection, as the sink of the request whose id is the position of the first command. */
-  readonly owner: ReplySink & { readonly client: Client };
-  /** Takes a borrowed reply for each command. */
-  executed(replies: readonly Uint8Array[]): void;
-  /** Sends the commands in a request of their own. None of them has run. */
-  sendUnbundled(): void;
-}
 
 interface Joined {
   readonly member: Member;

@@ -9,29 +9,12 @@ import type { Clock } from "../../../env/env.ts";
 import { outcomeOf } from "../../../net/outcome.ts";
 import {
   decodeVersionedReads,
-  type KeysToRead,
   type VersionedRead,
   versionedReads,
 } from "../../../redis/commands/versioned-reads.ts";
-import type { Client } from "./client.ts";
+import type { GroupRead, ReadKind } from "./client.ts";
 import { requestOf } from "./local-call.ts";
 import { scoped, sendShared } from "./requests.ts";
-
-/** One round of one connection's double read in one group. */
-export interface GroupRead extends KeysToRead {
-  readonly client: Client;
-  /** Gets the result, or else the borrowed response. */
-  done(result: VersionedRead | ClientResponse): void;
-}
-
-/** What the reads of one query have in common, besides their group. */
-export interface ReadKind {
-  /** The command whose step reads the keys. */
-  readonly command: string;
-  readonly consistency: "stale" | "linearizable";
-  /** Differs if the fields above do, or the groups, or the `scopeOf` the client. */
-  readonly name: string;
-}
 
 /** A query takes no further read once it has this many keys. */
 const KEYS_MAX = 1024;
