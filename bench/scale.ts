@@ -15,7 +15,7 @@ await workloadCommand("scale")
   )
   .option("--rounds <n>", "turns of each cluster", whole(1), 5)
   .option("--seconds <n>", "duration of a turn", positive, 8)
-  .option("--warmup <n>", "the most seconds of each load at full speed on each cluster", positive, 60)
+  .option("--warmup <n>", "seconds at full speed on each cluster, for each of its nodes", positive, 15)
   .addOption(settleOption())
   .addOption(baselineOption())
   .action(async (options: SlowNodesOptions & { readonly baseline?: string }) =>

@@ -8,6 +8,8 @@ const KEY = `key:${ANY_KEY}`;
 const ACCOUNT = `account:${ANY_KEY}`;
 const SET = ["SET", KEY, VALUE];
 const GET = ["GET", KEY];
+const MSET = [["MSET", KEY, VALUE, KEY, VALUE]];
+const TRANSFER = [["MULTI"], ["DECRBY", ACCOUNT, "1"], ["INCRBY", ACCOUNT, "1"], ["EXEC"]];
 const PIPELINE_LENGTH = 16;
 
 function pipeline(writeShare: number): readonly RawCommand[] {
@@ -18,8 +20,10 @@ function pipeline(writeShare: number): readonly RawCommand[] {
 export const LOADS = {
   SET: () => [SET],
   GET: () => [GET],
-  MSET: () => [["MSET", KEY, VALUE, KEY, VALUE]],
-  MULTI: () => [["MULTI"], ["DECRBY", ACCOUNT, "1"], ["INCRBY", ACCOUNT, "1"], ["EXEC"]],
+  MSET: () => MSET,
+  MULTI: () => TRANSFER,
+  "crowded-MSET": () => MSET,
+  "crowded-MULTI": () => TRANSFER,
   reads: () => pipeline(0),
   mixed: () => pipeline(0.3),
   writes: () => pipeline(1),

@@ -17,18 +17,18 @@ import type { ServerProcess } from "../harness/servers.ts";
 import { untilBalanced, untilReplicated } from "../harness/settling.ts";
 import { median, spreadOf, sum } from "../harness/statistics.ts";
 import { type Measured, takeTurns } from "../harness/turns.ts";
-import { fillRedis, loadRedis, numbered, type RedisLoad } from "../load/redis-load.ts";
+import { fillRedis, loadRedis, numbered, type RawCommand, type RedisLoad } from "../load/redis-load.ts";
 import { VALUE } from "../load/redis-rows.ts";
 import { LOADS, type LoadName } from "./loads.ts";
 
 const CORE_SHARE = 0.1;
 const KEYS = 100_000;
+/** A crowded load has this many times the clients. */
+const CROWD = 4;
 
 const [THREE, CONTROL, NINE] = ["3 nodes", "3×3 nodes", "9 nodes"];
 const CONTROL_GAIN = 3;
 const BASELINE = "baseline, ";
-/** The warm-up ends early after this many single commands for each node, or somewhat more pipelined ones. */
-const WARM_UP_COMMANDS = 60_000;
 /** Before each turn, the load runs unmeasured on the slow nodes for this part of a turn. */
 const LEAD_IN = 0.25;
 
@@ -38,6 +38,7 @@ export interface SlowNodesOptions {
   readonly clients: number;
   readonly rounds: number;
   readonly seconds: number;
+  /** Seconds for each node, in which all loads run together. */
   readonly warmup: number;
   readonly settleSeconds: number;
   readonly flags?: readonly string[];
@@ -55,7 +56,7 @@ interface Turn {
 
 /** Returns the report. Rejects if the kernel refuses a reservation. */
 export async function measureSlowNodes(options: SlowNodesOptions): Promise<string> {
-  const { flags = [], checkout, clients, warmup } = options;
+  const { flags = [], checkout, clients, loads, seconds, warmup } = options;
   await using stack = new AsyncDisposableStack();
   const start = async (count: number, more?: NodeOptions): Promise<Nodes> =>
     stack.use(await startFlotilla(count, { flags, ...more }));
@@ -86,15 +87,20 @@ export async function measureSlowNodes(options: SlowNodesOptions): Promise<strin
     await fillRedis(nodes, KEYS, (key) => ["SET", numbered("key:", key), VALUE]);
   }
 
-  const results = await Array.fromAsync(options.loads, async (name) => {
-    const load = { command: { drawRequest: LOADS[name] }, keys: KEYS, clients, seconds: options.seconds };
-    tell(`${name}: warming up at full speed`);
-    for (const nodes of clusters) {
-      using _running = resume(nodes.processes);
-      const operationsMax = (WARM_UP_COMMANDS * nodes.ports.length) / Math.sqrt(LOADS[name]().length);
-      await loadRedis(nodes, { ...load, ports: nodes.ports, seconds: warmup, operationsMax });
-    }
-    return takeTurns(name, sides, options, (side) => measureTurn(side, load));
+  const clientsOf = (name: LoadName): number => (name.startsWith("crowded") ? CROWD * clients : clients);
+  tell("warming up at full speed");
+  const anyLoad = (): readonly RawCommand[] => LOADS[loads[Math.floor(Math.random() * loads.length)]!]();
+  for (const nodes of clusters) {
+    using _running = resume(nodes.processes);
+    const load = { command: { drawRequest: anyLoad }, keys: KEYS, clients };
+    await loadRedis(nodes, { ...load, ports: nodes.ports, seconds: warmup * nodes.ports.length });
+  }
+
+  const results = await Array.fromAsync(loads, async (name) => {
+    const load = { command: { drawRequest: LOADS[name] }, keys: KEYS, clients: clientsOf(name), seconds };
+    const result = await takeTurns(name, sides, options, (side) => measureTurn(side, load));
+    tell(ratesOf(result));
+    return result;
   });
   return reportOf(results);
 }
@@ -124,6 +130,13 @@ async function measureTurn(side: Side, load: RedisLoad): Promise<Turn> {
     rate: sum(samples.map(({ opsPerSecond }) => opsPerSecond)),
     busiestPercent: (100 * Math.max(...cores)) / CORE_SHARE,
   };
+}
+
+function ratesOf({ what, samples }: Measured<Turn>): string {
+  const rates = Object.entries(samples).map(
+    ([side, turns]) => `${side} ${formatNumber(median(turns.map(({ rate }) => rate)))}/s`,
+  );
+  return `${what}: ${rates.join("; ")}`;
 }
 
 function reportOf(results: readonly Measured<Turn>[]): string {
