@@ -62,9 +62,9 @@ export interface Trial {
   /**
    * Set if the steps are a piece of a bundle, and so may be parts of steps that continue in other groups. The
    * pipeline then ends before a step that would be undone, or before a failing part of a command such as
-   * MSET.
+   * MSET. It ends for lack of time only if `hasTime` is false, because all groups then repeat their work.
    */
-  readonly isPiece?: true;
+  readonly piece?: { hasTime(): boolean };
   /** Gives the same numbers in each run. */
   readonly random: Random;
   /**

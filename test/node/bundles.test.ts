@@ -494,3 +494,22 @@ test("with a full disk, the coordinator runs no bundle of reads", async () => {
   expect(replies.at(-1)).toBe(`*2\r\n${bulk("1")}\r\n${bulk("2")}`);
   expect(decide).not.toHaveBeenCalled();
 });
+
+test.each([
+  ["stays whole if its group's thread is only held up", 0, false],
+  ["is cut once its steps have used much CPU time", 1, true],
+])("a piece %s", async (_, cpuShare, isCut) => {
+  const own = turnClock();
+  let stalledMs = 0;
+  const clock = { ...own, nowMs: () => own.nowMs() + stalledMs, cpuMs: () => cpuShare * stalledMs };
+  await using cluster = await start({ clock });
+  const { run } = Execution.prototype;
+  using _run = spyOn(Execution.prototype, "run").mockImplementation(function (this: Execution, ...args) {
+    run.apply(this, args);
+    if (args[0]?.name === "decr" && stalledMs === 0) stalledMs = 300;
+  });
+  using ownRuns = spyOn(CoordinatorBatch.prototype, "decide");
+  const replies = await cluster.client.pipeline(parse(`DECR ${A}; INCR ${B}; INCR ${A}; INCR ${B}`));
+  expect(replies).toEqual([":-1", ":1", ":0", ":2"]);
+  expect(ownRuns.mock.calls.length > 0).toBe(isCut);
+});

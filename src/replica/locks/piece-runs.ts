@@ -20,7 +20,6 @@ import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
-import { OVERRUN_MS_MAX } from "../../time/time-budget.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -39,6 +38,8 @@ export interface PieceDependencies {
   readonly limits?: GroupLimits | undefined;
 }
 
+/** For all pieces. Real time does not count: a CPU quota would otherwise cut nearly every large batch. */
+const CPU_MS_MAX = 200;
 const NO_BYTES = new Uint8Array(0);
 const NO_TOKENS: readonly string[] = [];
 const NOT_BEGUN: PieceResult = { kind: "cut", step: 0 };
@@ -85,8 +86,10 @@ export class PieceRuns {
     const keys = new GroupKeys(machine.data, this.#deps.overlay);
     const overlay = new Overlay(keys, work.chargeTime);
     const transaction = new WriteTransaction(keys, overlay, work);
+    const endCpuMs = work.cpuMs() + CPU_MS_MAX;
+    const hasTime = (): boolean => work.cpuMs() <= endCpuMs;
     const trial: Trial = {
-      isPiece: true,
+      piece: { hasTime },
       random: seededRandom(seed, shard),
       wallMs: () => wallMs,
       reports: this.reports,
@@ -97,11 +100,10 @@ export class PieceRuns {
       stepEnded: () => void this.#steps++,
     };
     transaction.setTime(nowMs, wallMs);
-    const endCpuMs = work.measuredCpuMs + OVERRUN_MS_MAX;
     let bytes = 0;
     try {
       const results = this.#calls.map((call) => {
-        if (bytes > bytesMax || work.measuredCpuMs > endCpuMs) return NOT_BEGUN;
+        if (bytes > bytesMax || !hasTime()) return NOT_BEGUN;
         const result = this.#runPiece(call, transaction, trial, mayMiss);
         if (result.kind === "executed") bytes += transaction.writes.sizes.loggedBytes;
         return bytes > bytesMax ? NOT_BEGUN : result;
