@@ -87,6 +87,12 @@ test.each<[string, ClusterMetadata, string, SplitReason]>([
   ["for the successor of a draining node", applied(oneGroup(4), DRAIN), "", "enoughGroups"],
   ["while one of eight nodes is down", splitAll(8), "n3", "enoughGroups"],
   ["while one of eight nodes is drained", applied(splitAll(8), DRAIN), "", "enoughGroups"],
+  [
+    "while one of eight nodes hands over to another",
+    applied(splitAll(8), { ...DRAIN, successor: nodeId("n5") }),
+    "",
+    "enoughGroups",
+  ],
   ["while a member is down", oneGroup(6), "n3", "memberDown"],
   ["with --groups", oneGroup(6, 1), "", "fixed"],
   ["with auto-split off", withoutAutoSplit(oneGroup(6)), "", "turnedOff"],

@@ -55,9 +55,8 @@ export function splitChoice(
     .sort();
   const nodes = counted.length;
   // Seven nodes need more groups than eight, but a cluster must not split when it loses a node.
-  const absent = Object.entries(metadata.nodes).filter(
-    ([id, { successor }]) =>
-      successor === "" && !running.some((node) => node.id === id || node.replaces === id),
+  const absent = Object.keys(metadata.nodes).filter(
+    (id) => !running.some((node) => node.id === id || node.replaces === id),
   );
   const sizes = Array.from({ length: absent.length + 1 }, (_, more) => nodes + more);
   const targetGroups = Math.min(...sizes.map((size) => groupCountFor(size, settings)));
