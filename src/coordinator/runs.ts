@@ -314,13 +314,15 @@ export class Runs {
   }
 
   /**
-   * A long run should be the last one. So a step first gets its collections whole, and a batch of its own.
+   * A long run should be the last one. So a step first gets its collections whole, the keys that it has
+   * guessed at, and a batch of its own.
    */
   #admitsLongRun(pending: PendingRequest, misses: Misses): "first" | "again" | undefined {
     if (hasSeveralSteps(pending) || misses.errors > 0) return undefined;
     const lacksPages =
       !this.hasFetchedWhole && this.#keys.remainingPages(fetchedBytesMax(this.#deps)).length > 0;
-    if (!this.isShared && !lacksPages) return pending.search.hasRunLong ? "again" : "first";
+    const lacksKeys = !pending.search.isLong && misses.guesses.size > 0;
+    if (!this.isShared && !lacksPages && !lacksKeys) return pending.search.hasRunLong ? "again" : "first";
     pending.search.isLong = true;
     pending.isAlone ||= this.isShared;
     misses.reject();

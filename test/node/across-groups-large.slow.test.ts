@@ -131,3 +131,14 @@ test("a script runs long although the pages that it does not read never arrive",
   expect(await client.call("EVAL", script, "2", A, B)).toBe(":20000");
   expect(runs).toHaveBeenCalledTimes(2);
 });
+
+test("a script gets the undeclared keys that it has used before it runs long", async () => {
+  using client = await start();
+  await client.call("SET", C, "7");
+  const script = `local value = redis.call("GET", "${C}")
+    local start = os.clock() while os.clock() < start + 2.5 do end return value`;
+  expect(await client.call("EVAL", script, "2", A, B)).toBe("$1\r\n7");
+  expect(
+    nodes[0]!.log.lines.filter((line) => Bun.inspect(line).includes("a long step has begun")),
+  ).toHaveLength(1);
+});
