@@ -324,6 +324,13 @@ export class WorkMeter implements Work {
     return Math.max(commandCpuMs, usualMs + Math.min(items * ITEM_CPU_MS, usualMs * ITEMS_SHARE_MAX));
   }
 
+  /** Returns a function that tells whether some of both allowances, counted from now, is left. */
+  allowance(cpuMs: number, realMs: number): () => boolean {
+    const endCpuMs = this.cpuMs() + cpuMs;
+    const endMs = this.#clock.nowMs() + realMs;
+    return () => this.#clock.nowMs() <= endMs && this.cpuMs() <= endCpuMs;
+  }
+
   /** The CPU time of this thread so far. */
   cpuMs(): number {
     return this.#clock.cpuMs?.() ?? this.#clock.nowMs();

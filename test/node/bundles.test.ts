@@ -496,9 +496,10 @@ test("with a full disk, the coordinator runs no bundle of reads", async () => {
 });
 
 test.each([
-  ["stays whole if its group's thread is only held up", 0, false],
-  ["is cut once its steps have used much CPU time", 1, true],
-])("a piece %s", async (_, cpuShare, isCut) => {
+  ["stays whole if its group's thread is only held up", 300, 0, false],
+  ["is cut once its steps have used much CPU time", 300, 1, true],
+  ["is cut if it has waited long, as for a slow disk", 600, 0, true],
+])("a piece %s", async (_, stallMs, cpuShare, isCut) => {
   const own = turnClock();
   let stalledMs = 0;
   const clock = { ...own, nowMs: () => own.nowMs() + stalledMs, cpuMs: () => cpuShare * stalledMs };
@@ -506,7 +507,7 @@ test.each([
   const { run } = Execution.prototype;
   using _run = spyOn(Execution.prototype, "run").mockImplementation(function (this: Execution, ...args) {
     run.apply(this, args);
-    if (args[0]?.name === "decr" && stalledMs === 0) stalledMs = 300;
+    if (args[0]?.name === "decr" && stalledMs === 0) stalledMs = stallMs;
   });
   using ownRuns = spyOn(CoordinatorBatch.prototype, "decide");
   const replies = await cluster.client.pipeline(parse(`DECR ${A}; INCR ${B}; INCR ${A}; INCR ${B}`));

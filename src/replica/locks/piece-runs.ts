@@ -38,8 +38,9 @@ export interface PieceDependencies {
   readonly limits?: GroupLimits | undefined;
 }
 
-/** For all pieces. Real time does not count: a CPU quota would otherwise cut nearly every large batch. */
+/** For all pieces. With little real time, a CPU quota would cut nearly every large batch. */
 const CPU_MS_MAX = 200;
+const REAL_MS_MAX = 500;
 const NO_BYTES = new Uint8Array(0);
 const NO_TOKENS: readonly string[] = [];
 const NOT_BEGUN: PieceResult = { kind: "cut", step: 0 };
@@ -86,8 +87,7 @@ export class PieceRuns {
     const keys = new GroupKeys(machine.data, this.#deps.overlay);
     const overlay = new Overlay(keys, work.chargeTime);
     const transaction = new WriteTransaction(keys, overlay, work);
-    const endCpuMs = work.cpuMs() + CPU_MS_MAX;
-    const hasTime = (): boolean => work.cpuMs() <= endCpuMs;
+    const hasTime = work.allowance(CPU_MS_MAX, REAL_MS_MAX);
     const trial: Trial = {
       piece: { hasTime },
       random: seededRandom(seed, shard),
