@@ -57,8 +57,9 @@ export interface Pipeline {
 
 /** The steps of a bundle (`bundles.ts`) for the group of these shards. */
 export interface Piece extends ShardRange {
-  /** The number of steps in `commands`, which is an encoded `Pipeline`. */
+  /** For statistics: how many of the clients' steps begin in this piece. */
   readonly steps: number;
+  /** An encoded `Pipeline`. */
   readonly commands: Uint8Array;
 }
 

@@ -127,7 +127,7 @@ test("connections share one bundle, in which the coordinator runs no command", a
     () => first.pipeline(parse(`GET ${D}; INCR ${A}; INCR ${B}; INCR ${A}; MSET ${C} 5 ${D} 6`)),
     () => second.pipeline(parse(`MULTI; INCR ${C}; GET ${A}; INCR ${C}; EXEC`)),
   );
-  expect(held.map((request) => piecesIn(request)!.map(({ steps }) => steps))).toEqual([[3, 1, 2, 2]]);
+  expect(held.map((request) => piecesIn(request)!.map(({ steps }) => steps))).toEqual([[2, 1, 2, 1]]);
   release();
   const [piped, block] = await replies;
   expect(piped).toEqual(["$-1", ":1", ":1", ":2", "+OK"]);

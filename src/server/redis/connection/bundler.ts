@@ -159,13 +159,16 @@ class SentBundle implements ReplySink {
     const { client } = owner;
     const database = client.database?.name ?? "0";
     const byGroup = Array.from({ length: groups.count }, (): Step[] => []);
-    for (const { divided } of this.#joined)
+    const begun = new Uint32Array(groups.count);
+    for (const { divided } of this.#joined) {
       for (let at = 0; at < divided.steps.length; at++)
         byGroup[divided.groups[at]!]!.push(divided.steps[at]!);
+      for (const group of divided.firstGroups) begun[group]!++;
+    }
     for (const [group, steps] of byGroup.entries()) if (steps.length > 0) this.#groups.push(group);
     const pieces = this.#groups.map((group) => ({
       ...groups.shardsOf(group),
-      steps: byGroup[group]!.length,
+      steps: begun[group]!,
       commands: encodePipeline(scratch, { database, scripts: [], steps: byGroup[group]! }),
     }));
     const bytes = pieces.reduce((sum, piece) => sum + HEADER_BYTES + piece.commands.length, 0);

@@ -30,6 +30,8 @@ export class DividedSteps {
   /** Each of these steps uses only the group at the same index of `groups`. */
   readonly steps: Step[] = [];
   readonly groups: number[] = [];
+  /** For each command, the group of its first step. */
+  readonly firstGroups: number[] = [];
   bytes = 0;
   /** For each command that has become several steps: the index of its first one, and their number. */
   readonly #joins: { readonly start: number; readonly length: number; readonly join: Join }[] = [];
@@ -37,7 +39,12 @@ export class DividedSteps {
   /** Returns `undefined` if any command needs data of several groups at once, or may use unnamed keys. */
   static of(commands: readonly PendingCommand[], groups: GroupMap): DividedSteps | undefined {
     const divided = new DividedSteps();
-    return commands.every((pending) => divided.#add(pending, groups)) ? divided : undefined;
+    for (const pending of commands) {
+      const first = divided.groups.length;
+      if (!divided.#add(pending, groups)) return undefined;
+      divided.firstGroups.push(divided.groups[first]!);
+    }
+    return divided;
   }
 
   /** Turns one reply for each step into one for each command. */
