@@ -426,15 +426,14 @@ test("status, keyspaces and explain match the JSON of the command line", async (
   await client.setRedelivery("0", true);
   const printed = async (...args: string[]) =>
     JSON.parse((await cli([node.address], "--json", ...args)).output);
-  const [status, keyspaces, explanation] = await Promise.all([
-    printed("status"),
-    printed("keyspace", "list"),
-    printed("explain", "a/b"),
-  ]);
+  const [status, keyspaces] = await Promise.all([printed("status"), printed("keyspace", "list")]);
   expect((await http.send("GET /v1/keyspaces")).json).toEqual({ keyspaces: keyspaces.keyspaces });
   expect(keyspaces.keyspaces[0]).toMatchObject({ name: "default", redeliver: true });
   await client.setRedelivery("0", false);
-  expect((await http.send("GET /v1/explain/a/b")).json).toEqual(explanation);
+  // An explanation lists the memtables and tables, which a flush between the two requests changes.
+  await eventually("both explain the key alike", async () =>
+    Bun.deepEquals(await printed("explain", "a/b"), (await http.send("GET /v1/explain/a/b")).json),
+  );
   expect(Object.keys((await http.send("GET /v1/status")).json).sort()).toEqual(Object.keys(status).sort());
 });
 

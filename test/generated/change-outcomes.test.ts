@@ -32,6 +32,7 @@ const QUERIES: ReadonlySet<ClientRequest["kind"]> = new Set([
   "openBackup",
   "openMoment",
   "ping",
+  "previewSplit",
   "readBackup",
   "readCatalog",
   "readFunctions",

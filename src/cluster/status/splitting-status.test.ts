@@ -40,7 +40,7 @@ test.each([
   ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { autoSplit: false, nodes: 4 }],
   ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
-  ["in progress, to 4 groups for 5 nodes", { nodes: 5 }],
+  ["in progress, to 8 groups for 5 nodes", { nodes: 5 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
   ["none is needed for 3 nodes", { groups: 2 }],
   ["each shard has its own group", { groups: 8 }],

@@ -392,46 +392,52 @@ test("while the coordinator does not respond, the waiting batches are sent toget
   for (const client of clients) client.raw.close();
 });
 
-test("BLPOP gets an element although its key is locked whenever it reaches the leader", async () => {
-  const clock = pushableClock();
-  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock });
-  using producer = await RespClient.connect(port);
-  using worker = await RespClient.connect(port);
-  // Each batch holds its locks for long, and the worker's request arrives just after they were taken.
-  const { lock, finish } = Participant.prototype;
-  const pops: (() => void)[] = [];
-  using _lock = spyOn(Participant.prototype, "lock").mockImplementation(function (
-    this: Participant,
-    ...args
-  ) {
-    for (const pop of pops.splice(0)) clock.endOfTurn(pop);
-    return lock.apply(this, args);
-  });
-  using _slow = spyOn(Participant.prototype, "finish").mockImplementation(function (
-    this: Participant,
-    ...args
-  ) {
-    clock.push(150);
-    return finish.apply(this, args);
-  });
-  const execute = handler.execute.bind(handler);
-  let attempts = 0;
-  handler.execute = (request, ...rest) => {
-    if (request.kind !== "call" || request.isCoordinated === true) execute(request, ...rest);
-    else {
-      attempts++;
-      pops.push(() => execute(request, ...rest));
-    }
-  };
-  let popped: string | undefined;
-  void worker.call("BLPOP", "b", "0").then((reply) => {
-    popped = reply;
-  });
-  // The jumps of the clock are stalls, which postpone each attempt. So the number of rounds varies.
-  while (attempts < 5 && popped === undefined)
-    await producer.pipeline(parse("INCR a; RPUSH b job; INCR a; RPUSH b job"));
-  expect(popped).toBe(`*2\r\n${bulk("b")}\r\n${bulk("job")}`);
-});
+test.each([
+  ["bundles", "lockAndRun", "INCR a"],
+  ["other batches", "lock", "COPY a {b}2"],
+] as const)(
+  "BLPOP gets an element although %s lock its key whenever it arrives",
+  async (_, method, other) => {
+    const clock = pushableClock();
+    const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock });
+    using producer = await RespClient.connect(port);
+    using worker = await RespClient.connect(port);
+    // Each batch holds its locks for long, and the worker's request arrives just after they were taken.
+    const { [method]: lock, finish } = Participant.prototype;
+    const pops: (() => void)[] = [];
+    using _lock = spyOn(Participant.prototype, method).mockImplementation(function (
+      this: Participant,
+      ...args: unknown[]
+    ) {
+      for (const pop of pops.splice(0)) clock.endOfTurn(pop);
+      return Reflect.apply(lock, this, args);
+    });
+    using _slow = spyOn(Participant.prototype, "finish").mockImplementation(function (
+      this: Participant,
+      ...args
+    ) {
+      clock.push(150);
+      return finish.apply(this, args);
+    });
+    const execute = handler.execute.bind(handler);
+    let attempts = 0;
+    handler.execute = (request, ...rest) => {
+      if (request.kind !== "call" || request.isCoordinated === true) execute(request, ...rest);
+      else {
+        attempts++;
+        pops.push(() => execute(request, ...rest));
+      }
+    };
+    let popped: string | undefined;
+    void worker.call("BLPOP", "b", "0").then((reply) => {
+      popped = reply;
+    });
+    // The jumps of the clock are stalls, which postpone each attempt. So the number of rounds varies.
+    for (let round = 0; round < 200 && attempts < 5 && popped === undefined; round++)
+      await producer.pipeline(parse(`${other}; RPUSH b job; ${other}; RPUSH b job`));
+    expect(popped).toBe(`*2\r\n${bulk("b")}\r\n${bulk("job")}`);
+  },
+);
 
 test("a user who may not run MGET can pipeline GETs across groups", async () => {
   const { port } = await start({}, { shards: 2, pipelineOrder: "connection" });
