@@ -6,6 +6,7 @@ export { ByteWriter, CborReader } from "./cbor.ts";
 export { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 export { REQUEST_TYPES } from "./client/request-kinds.ts";
 export { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
+export type { SplitPreview } from "./client/split-preview.ts";
 export { decodeTransactionResult } from "./client/transaction-codec.ts";
 export {
   type KeyComparison,

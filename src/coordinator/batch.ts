@@ -333,7 +333,9 @@ export class CoordinatorBatch {
     if (this.#keys.bytes > bytesMax)
       this.#keys.exhausted = exceededLimit(`may read at most ${bytesMax} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)
-      this.#keys.exhausted = exceededLimit(`must find its keys within ${timings.waitMs} ms`);
+      this.#keys.exhausted = exceededLimit(
+        `must find its keys within ${timings.waitMs} ms, so a script should get them in KEYS`,
+      );
   }
 
   #postponeRemaining(): void {

@@ -86,7 +86,8 @@ function prefixText(cluster: ClusterStatus): string {
 
 export function describePrefix({ keyspace, prefix, share }: KeyPrefix): string {
   const place = keyspace === DEFAULT_KEYSPACE ? "" : ` in keyspace ${keyspace}`;
-  return escapeControls(`${quoteKey(bytesOfName(prefix))}${place} (${Math.round(100 * share)}%)`);
+  const rounded = share < 0.01 ? percent(share) : `${Math.round(100 * share)}%`;
+  return escapeControls(`${quoteKey(bytesOfName(prefix))}${place} (${rounded})`);
 }
 
 /**

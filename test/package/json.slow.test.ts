@@ -49,6 +49,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "ring key": ["ring key k"],
   explain: ["explain k"],
   rebalance: ["rebalance --dry-run"],
+  "split --dry-run": ["split --dry-run"],
   split: ["split --yes", "split --at 999"],
   replicas: ["replicas", "replicas 3"],
   "auto-split": ["auto-split", "auto-split off"],

@@ -10,7 +10,7 @@ const LISTED_MAX = 5;
 
 export function splitPreviewReply(preview: SplitPreview): Reply {
   const text = (look: Look): string =>
-    `nothing was changed; the cluster would have ${preview.groups} groups\n\n${nodesTable(preview, look)}\n\n${trafficText(preview)}`;
+    `nothing was changed; the cluster would have ${preview.groups} groups\n\n${nodesTable(preview, look)}\nthe sizes are estimates for shards of equal size\n\n${trafficText(preview)}`;
   return { ok: true, text, json: () => preview };
 }
 
@@ -18,7 +18,7 @@ function nodesTable({ nodes }: SplitPreview, look: Look): string {
   const table = plainTable(["node", "shards now", "data now", "shards after", "data after"], look, {
     right: [1, 2, 3, 4],
   });
-  for (const node of nodes)
+  for (const node of nodes.toSorted((a, b) => a.id.localeCompare(b.id, "en", { numeric: true })))
     table.push([
       node.id,
       percent(node.share),
@@ -33,7 +33,7 @@ function trafficText({ traffic: { commands, spanning, kinds, prefixes }, missing
   const lines = [
     commands === 0
       ? "no command has used a key in the last minute; repeat this while the applications run"
-      : `${percent(spanning / commands)} of about ${commands} commands of the last minute would span groups, and be slower`,
+      : `${percent(spanning / commands)} of about ${commands} commands of the last minute would span groups, with any that do so now`,
   ];
   const common = kinds
     .slice(0, LISTED_MAX)
@@ -41,8 +41,9 @@ function trafficText({ traffic: { commands, spanning, kinds, prefixes }, missing
   const begins = prefixes
     .slice(0, LISTED_MAX)
     .map((row) => describePrefix({ ...row, share: row.commands / spanning }));
-  if (common.length > 0) lines.push(`they are mostly in ${common.join(", ")}`);
-  if (begins.length > 0) lines.push(`their keys most often begin with ${begins.join(", ")}`);
+  if (common.length > 0) lines.push(`those are mostly in ${common.join(", ")}`);
+  if (begins.length > 0)
+    lines.push(`of the keys that you may scan, theirs most often begin with ${begins.join(", ")}`);
   if (missing.length > 0)
     lines.push(`the commands of ${missing.join(", ")} are missing, for lack of an answer`);
   return lines.join("\n");
