@@ -43,7 +43,7 @@ const has = (bytes: Uint8Array, text: string): boolean => Buffer.from(bytes).inc
 const sectionOf = ({ key }: DataEntry): number | undefined => key[DATA_PREFIX_BYTES];
 const isMeta = (entry: DataEntry): boolean => sectionOf(entry) === undefined;
 const isMiddlePage = (entry: DataEntry): boolean =>
-  sectionOf(entry) === SECTIONS.pages && [15, 16, 17].includes(entry.key.at(-1)!);
+  sectionOf(entry) === SECTIONS.pages && [8, 9, 10].includes(entry.key.at(-1)!);
 const isValueOf = (name: string) => (entry: DataEntry) =>
   sectionOf(entry)! < SECTIONS.pages && has(entry.key, name);
 const textOf = async (client: Client, key: string) => fromUtf8((await client.get(key)) ?? utf8("missing"));
