@@ -18,7 +18,7 @@ import { UNMETERED } from "../data/work-meter.ts";
 import { concatBytes } from "../lib/bytes.ts";
 import type { Answer, BatchContext, Decision } from "./batch.ts";
 import { exchange, pause, RETRY_MS } from "./participants.ts";
-import { type PendingRequest, piecesOf } from "./request-queue.ts";
+import { bundledStepsOf, type PendingRequest, piecesOf } from "./request-queue.ts";
 
 interface Bundle {
   readonly pending: PendingRequest;
@@ -190,7 +190,7 @@ export class BundleBatch {
       : { kind: "returned", cuts: results.map((own) => (own?.kind === "cut" ? own.step : undefined)) };
     BUNDLE_RESULT.encode(scratch, result);
     const response: WriteResponse = { kind: "value", value: scratch.take(), ageMs: 0 };
-    const steps = isExecuted ? pieces.reduce((sum, piece) => sum + piece.steps, 0) : 0;
+    const steps = isExecuted ? bundledStepsOf(pending)! : 0;
     const keys = (): Uint8Array[] => {
       const call = { ...(pending.request as LocalCall), pipeline: undefined, commands: pieces[0]!.commands };
       return this.#context.deps.runner.declaredKeys(call, UNMETERED).map(({ key }) => key);

@@ -234,11 +234,7 @@ export class Generation {
     }
     stats.batches++;
     stats.steps += count;
-    stats.backlog.batchCommitted(
-      count + this.#queue.length,
-      answers[0]!.pending.startedMs,
-      env.clock.nowMs(),
-    );
+    stats.backlog.batchCommitted(count + this.#queue.steps, answers[0]!.pending.startedMs, env.clock.nowMs());
   }
 
   /**

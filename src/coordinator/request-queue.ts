@@ -98,6 +98,10 @@ export function piecesOf({ request }: Pick<PendingRequest, "request">): readonly
   return (request as LocalCall).pipeline?.pieces;
 }
 
+export function bundledStepsOf(pending: PendingRequest): number | undefined {
+  return piecesOf(pending)?.reduce((sum, { steps }) => sum + steps, 0);
+}
+
 export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): boolean {
   return ((request as LocalCall).pipeline?.steps.length ?? 1) > 1;
 }
@@ -134,6 +138,11 @@ export class RequestQueue {
 
   get length(): number {
     return this.#requests.length;
+  }
+
+  /** Like `length`, but a bundle counts as the steps of its members. */
+  get steps(): number {
+    return this.#requests.reduce((sum, pending) => sum + (bundledStepsOf(pending) ?? 1), 0);
   }
 
   /** Throws `ProtocolError` for malformed commands. */
