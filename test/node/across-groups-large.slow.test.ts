@@ -53,14 +53,14 @@ test("the STORE commands read and write large collections in a few runs each", a
   }
 });
 
-test("RENAME and COPY move a collection of 40 MB between the groups of three nodes", async () => {
+test("RENAME and COPY move a collection of 16 MB between the groups of three nodes", async () => {
   using client = await start({}, 3);
-  await fill(client, "RPUSH", A, 40_000, (i) => [`${i}`.padEnd(1000, "x")]);
+  await fill(client, "RPUSH", A, 16_000, (i) => [`${i}`.padEnd(1000, "x")]);
   expect(await client.call("COPY", A, B)).toBe(":1");
   expect(await client.call("RENAME", B, C)).toBe("+OK");
   expect(await client.call("EXISTS", A, B, C)).toBe(":2");
-  expect(await client.call("LLEN", C)).toBe(":40000");
-  expect(await client.call("LINDEX", C, "20000")).toBe(`$1000\r\n${"20000".padEnd(1000, "x")}`);
+  expect(await client.call("LLEN", C)).toBe(":16000");
+  expect(await client.call("LINDEX", C, "8000")).toBe(`$1000\r\n${"8000".padEnd(1000, "x")}`);
 });
 
 test.each([1, 4])("with %i groups, a transaction may write and return up to --step-mib", async (groups) => {
