@@ -115,9 +115,11 @@ test("endless scripts with ever new texts run long only three times", async () =
 test.each([
   ["after its work", `${loop(20)} redis.call('incr', '${keyIn(1, "other")}')`],
   ["first", `redis.pcall('get', '${keyIn(1, "other")}') while true do end`],
-])("a script that meets another group's key %s runs long at most once", async (when, text) => {
+])("a script that meets another group's key %s, and fails, does not run long again", async (when, text) => {
   const busy = await start(`another group ${when}`, { groups: 4 });
-  await call(busy, ["EVAL", text, "1", KEY]);
+  // The coordinator guesses that the key is missing, and a right guess would let the script succeed.
+  await call(busy, ["SET", keyIn(1, "other"), "1"]);
+  expect((await call(busy, ["EVAL", text, "1", KEY])).reply).toMatch(/^ERR the script ran for more than/);
   await busy.cluster.wait(11_000);
   const { reply, seconds } = await call(busy, ["EVAL", text, "1", KEY]);
   expect([reply, seconds < 10]).toEqual([expect.stringContaining("more than 2000 ms"), true]);
