@@ -4,6 +4,8 @@
 export const PROFILES: readonly { readonly flags: string; readonly runs: number }[] = [
   { flags: "", runs: 200 },
   { flags: "--documents", runs: 20 },
+  { flags: "--scenario transactions --bundles", runs: 40 },
+  { flags: "--scenario backup --bundles", runs: 20 },
   { flags: "--scenario gates", runs: 200 },
   { flags: "--damage", runs: 100 },
   { flags: "--search", runs: 40 },

@@ -19,6 +19,8 @@ export interface KeyspacesOptions {
   readonly names: readonly string[];
   /** Further keyspaces to create, for other clients. */
   readonly lasting: readonly string[];
+  /** One of `lasting`, which now and then has a size limit and refuses writes. */
+  readonly limited: string | undefined;
   readonly fail: (problem: string) => void;
 }
 
@@ -29,6 +31,7 @@ const RETRY_MS_MAX = 300;
 const PAUSE_MS_MAX = 1_500;
 const PATIENCE_MS = 2_000;
 const WRITES_MAX = 12;
+const LIMIT_BYTES_MAX = 16_384;
 
 export class SimulatedKeyspaces {
   readonly #options: KeyspacesOptions;
@@ -52,7 +55,7 @@ export class SimulatedKeyspaces {
 
   start(): void {
     this.#run(this.#begin());
-    for (const name of this.#options.lasting) this.#run(this.#create(name));
+    for (const name of this.#options.lasting) this.#run(this.#keep(name));
   }
 
   stop(): void {
@@ -67,6 +70,16 @@ export class SimulatedKeyspaces {
   async #begin(): Promise<void> {
     this.#other = await this.#create("other");
     while (!this.#isStopped && this.#other !== undefined) await this.#useTemporary();
+  }
+
+  async #keep(name: string): Promise<void> {
+    const { random, limited } = this.#options;
+    const id = await this.#create(name);
+    while (name === limited && id !== undefined && !this.#isStopped) {
+      await this.#pause(PAUSE_MS_MAX);
+      const bytes = random.below(2) === 0 ? 0 : 1 + random.below(LIMIT_BYTES_MAX);
+      await this.#ask({ kind: "limitKeyspace", id, bytes, whenFull: "refuse", forwarded: false });
+    }
   }
 
   /** Creates the temporary keyspace, writes to it and drops it. */

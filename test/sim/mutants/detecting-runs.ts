@@ -88,6 +88,7 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "child-starts-at-revision-1",
     "child-loses-its-sessions",
   ],
+  "--scenario transactions --bundles --faults none": ["cut-repeats-no-round"],
   "--scenario transactions --faults none": [
     "read-skips-the-queue",
     "second-batch-leaves-before-the-first-replies",

@@ -14,7 +14,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "piece-locks-no-key-that-it-reads": "the keys that a bundle reads or overwrites stay locked",
     "piece-locks-no-key-that-it-overwrites": "the keys that a bundle reads or overwrites stay locked",
     "piece-responds-before-its-locks-are-committed": "a group responds only once it has applied its locks",
-    "cut-repeats-no-round": "leaves no trace in the later bundles of its batch",
     "piece-continues-after-an-abort": "changes no key of a transaction whose part in one group runs too long",
     "piece-continues-after-half-an-mset": "changes no key of an MSET whose user has just lost",
     "return-is-not-stored": "stays returned if a copy of it arrives late",

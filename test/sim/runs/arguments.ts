@@ -55,6 +55,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--evict", "with an evicting keyspace beside the others")
     .option("--search", "with a search index, whose results are compared with a model")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
+    .option("--bundles", "with many pipelines that share bundles, in the scenarios transactions and backup")
     .option("--damage", "with damage to the tables of one or two nodes, which must repair themselves")
     .option("--minutes <m>", "how many simulated minutes faults happen (0: the seed decides)", fraction)
     .option("--clients <n>", "number of clients (0: the seed decides)", atLeast(0))
@@ -81,6 +82,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     hasLastingFaults: given.lasting,
     evicts: given.evict,
     hasDocuments: given.documents,
+    hasBundles: given.bundles,
     hasSearch: given.search,
     damagesTables: given.damage,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,

@@ -34,6 +34,8 @@ export interface SimulationOptions {
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
   readonly hasDocuments?: boolean | undefined;
+  /** Whether the clients of transactions send only steps that can join bundles, and many at once. */
+  readonly hasBundles?: boolean | undefined;
   /** Whether clients search an index of hashes. */
   readonly hasSearch?: boolean | undefined;
   /** Whether the tables of one or two nodes are damaged again and again. Other disks then stay intact. */
@@ -87,6 +89,7 @@ export function flagsOf(options: SimulationOptions): string {
   }
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
+  if (options.hasBundles) flags.push("--bundles");
   if (options.hasSearch) flags.push("--search");
   if (options.damagesTables) flags.push("--damage");
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);

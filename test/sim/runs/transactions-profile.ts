@@ -6,6 +6,9 @@ import { drawSplits } from "./splits-profile.ts";
 /** A wall clock that is off by less than half a second is trusted, so these differences reach the logs. */
 const SKEW_MS_MAX = 200;
 
+/** What `--bundles` needs of a profile. */
+export const WITH_BUNDLES = { shards: 4, groups: 2, spansShards: true } as const;
+
 /**
  * How the scenario `transactions` changes a drawn profile. It is as short as `splits`, and most of its runs
  * begin with several groups.
