@@ -16,6 +16,13 @@ interface KeyTypeRow {
   readonly unit: readonly [one: string, several: string];
   /** Whether the key stays when its value becomes empty. */
   readonly survivesEmpty: boolean;
+  /** What a value is called in messages. */
+  readonly noun: readonly [one: string, several: string];
+  /**
+   * Set for a type whose values travel in chunks (`src/redis/rdb/chunk-codec.ts`). The command line and the
+   * console show the reply of this command instead of elements.
+   */
+  readonly infoCommand?: string;
 }
 
 export const KEY_TYPE_ROWS = {
@@ -26,6 +33,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: undefined,
     unit: ["byte", "bytes"],
     survivesEmpty: true,
+    noun: ["string", "strings"],
   },
   list: {
     number: 1,
@@ -34,6 +42,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "LLEN",
     unit: ["element", "elements"],
     survivesEmpty: false,
+    noun: ["list", "lists"],
   },
   set: {
     number: 2,
@@ -42,6 +51,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "SCARD",
     unit: ["member", "members"],
     survivesEmpty: false,
+    noun: ["set", "sets"],
   },
   zset: {
     number: 3,
@@ -50,6 +60,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "ZCARD",
     unit: ["member", "members"],
     survivesEmpty: false,
+    noun: ["sorted set", "sorted sets"],
   },
   hash: {
     number: 4,
@@ -58,6 +69,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "HLEN",
     unit: ["field", "fields"],
     survivesEmpty: false,
+    noun: ["hash", "hashes"],
   },
   stream: {
     number: 5,
@@ -66,6 +78,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "XLEN",
     unit: ["entry", "entries"],
     survivesEmpty: true,
+    noun: ["stream", "streams"],
   },
   json: {
     number: 6,
@@ -74,6 +87,7 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: undefined,
     unit: ["byte", "bytes"],
     survivesEmpty: true,
+    noun: ["JSON document", "JSON documents"],
   },
   bloom: {
     number: 7,
@@ -82,13 +96,19 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "BF.CARD",
     unit: ["item", "items"],
     survivesEmpty: true,
+    noun: ["Bloom filter", "Bloom filters"],
+    infoCommand: "BF.INFO",
   },
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;
 export type CollectionType = Exclude<KeyType, "string">;
+/** The types whose values travel as a header and chunks. */
+export type ChunkedType = {
+  [Type in KeyType]: (typeof KEY_TYPE_ROWS)[Type] extends { infoCommand: string } ? Type : never;
+}[KeyType];
 /** The types that Redis implements in modules. */
-export type ModuleType = "json" | "bloom";
+export type ModuleType = "json" | ChunkedType;
 /** The types whose elements can be listed. */
 export type ElementType = Exclude<CollectionType, ModuleType>;
 
@@ -97,8 +117,15 @@ export const KEY_TYPES: readonly KeyType[] = (Object.keys(KEY_TYPE_ROWS) as KeyT
   (a, b) => KEY_TYPE_ROWS[a].number - KEY_TYPE_ROWS[b].number,
 );
 
-export function isModuleType(type: string | undefined): type is ModuleType {
-  return type === "json" || type === "bloom";
+/** A node of 0.9.0 knows the types up to this number. The later ones need feature level 10. */
+export const LAST_TYPE_OF_LEVEL_9 = KEY_TYPE_ROWS.bloom.number;
+
+export function isChunkedType(type: KeyType): type is ChunkedType {
+  return "infoCommand" in KEY_TYPE_ROWS[type];
+}
+
+export function isModuleType(type: KeyType): type is ModuleType {
+  return type === "json" || isChunkedType(type);
 }
 
 /** The type with this `redisName`, ignoring case. Returns `undefined` for any other name, such as `none`. */

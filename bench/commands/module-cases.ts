@@ -69,7 +69,7 @@ export const MODULE_FAMILIES: readonly Family[] = [
       BF.RESERVE <to> 0.01 <size>; (DEL <to>)`,
     single: `
       BF.ADD <a> <n> -> 0
-      BF.SCANDUMP <a> 1
+      BF.SCANDUMP|SCANDUMP <a> 1
       RESTORE restored 0 <dump> REPLACE`,
   },
   {

@@ -23,8 +23,8 @@ export interface CoordinatorDependencies {
   readonly send: (request: ParticipantRequest, sink: ReplySink) => void;
   readonly runner: CommandRunner;
   readonly stepLimits: () => StepLimits;
-  /** Whether all nodes can store and finish the commit of a step above `LOWEST_LIMITS`. */
-  readonly commitsLargeSteps: () => boolean;
+  /** Whether all nodes can store and finish the commit of a step above `LOWEST_LIMITS`, and all types. */
+  readonly hasLevel10: () => boolean;
   readonly timings: {
     /** After this long without a response from a group, the requests that do not need it go ahead. */
     readonly silentMs: number;

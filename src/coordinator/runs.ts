@@ -233,6 +233,7 @@ export class Runs {
       onRefusal: fullShards && (() => void trial.reports.push(() => this.#deps.refused(request.keyspace))),
       fullShards,
       isReadOnlyCopy: () => this.#machine.data.importKind === "readOnly",
+      hasLevel10: this.#deps.hasLevel10,
     };
     let response: WriteResponse | undefined;
     let bytes = 0;
@@ -304,7 +305,7 @@ export class Runs {
 
   /** The steps of a pipeline keep the lowest limits. Its sender repeats a step that exceeds them alone. */
   #isLarge(pending: PendingRequest): boolean {
-    return "commands" in pending.request && !hasSeveralSteps(pending) && this.#deps.commitsLargeSteps();
+    return "commands" in pending.request && !hasSeveralSteps(pending) && this.#deps.hasLevel10();
   }
 
   #limitsOf(pending: PendingRequest): StepLimits {

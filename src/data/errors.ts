@@ -1,4 +1,5 @@
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import type { StepLimits } from "../../protocol/step-limits.ts";
 
@@ -68,5 +69,12 @@ export function transactionTooLarge(
   return new TransactionAborted(
     "TOO_LARGE",
     `the writes and replies of a command or transaction may have at most ${stepBytesMax} bytes; nothing was changed. ${advice}${remedy}`,
+  );
+}
+
+export function typeNeedsUpgrade(): TransactionAborted {
+  return new TransactionAborted(
+    "BAD_REQUEST",
+    `this data type needs Flotilla ${LEVEL_10.since} on all nodes; nothing was changed`,
   );
 }

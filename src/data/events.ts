@@ -114,6 +114,7 @@ const EVENTS = {
   // Redis publishes no event for a Bloom filter. A watch needs these names to learn the type of the key.
   "bf.add": { type: "bloom", class: undefined },
   "bf.loadchunk": { type: "bloom", class: undefined },
+  "bloom.loadchunk": { type: "bloom", class: undefined },
   "bf.reserve": { type: "bloom", class: undefined },
   /** Precedes a `json.del` that deletes its key only because the document has become empty. */
   "json.emptied": { type: "json", class: undefined },

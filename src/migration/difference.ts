@@ -7,6 +7,7 @@ import { formatId } from "../data/stream/id.ts";
 import type { Clock } from "../env/env.ts";
 import { equalBytes, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import { xxh3, xxh64 } from "../lib/hash.ts";
+import { CHUNK_CODECS } from "../redis/rdb/chunk-codecs.ts";
 import type { RdbStreamState, RdbValue } from "../redis/rdb/value.ts";
 import type { Collection, KeyItem, Value } from "./items.ts";
 import { unpack } from "./values.ts";
@@ -202,9 +203,8 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
     case "json":
       [digest.bytes] = part.elements;
       return;
-    case "bloom":
-      for (const { iterator, data } of part.elements)
-        yield iterator === 1 ? append(data) : include(sumOfBits(data, iterator - data.length));
+    default:
+      for (const chunk of part.elements) yield include(CHUNK_CODECS[part.type].digest(chunk));
   }
 }
 
@@ -233,21 +233,6 @@ function addState(
 
 function pairOf(name: Uint8Array, value: Uint8Array): bigint {
   return BigInt.asUintN(64, (xxh64(name) | 1n) * (xxh3(value) | 1n));
-}
-
-/** Does not depend on how a filter is divided into chunks, or on whether chunks of zeros are left out. */
-function sumOfBits(data: Uint8Array, start: number): bigint {
-  let sum = 0;
-  let total = 0n;
-  for (let at = 0; at < data.length; at++) {
-    if (data[at] === 0) continue;
-    const mixed = Math.imul(Math.imul(start + at, 0x9e37_79b1) ^ data[at]!, 0x85eb_ca6b);
-    sum += Math.imul(mixed ^ (mixed >>> 15), 0xc2b2_ae35) >>> 0;
-    if (sum < 2 ** 52) continue;
-    total += BigInt(sum);
-    sum = 0;
-  }
-  return total + BigInt(sum);
 }
 
 function isSameContent(type: string, a: Uint8Array, b: Uint8Array): boolean {

@@ -3,6 +3,7 @@
 import { KEY_TYPE_ROWS, type KeyType, type ModuleType } from "../../protocol/key-types.ts";
 import { FIXED_LIMITS, HIGHEST_LIMITS, remedyFor } from "../../protocol/step-limits.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { CHUNK_CODECS } from "../redis/rdb/chunk-codecs.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
 import { LARGE_TYPES } from "../redis/rdb/found-value.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
@@ -97,18 +98,22 @@ export function additionOf(value: Exclude<Collection, { type: "stream" | ModuleT
 }
 
 /**
- * The commands that create a document or a filter. Only the one with the header of a filter is not
- * repeatable.
+ * The commands that create a value of a module type. Only the one with a header is not repeatable.
  */
 export function* loadingCommands(
   key: Uint8Array,
   value: Extract<Collection, { type: ModuleType }>,
 ): Generator<Uint8Array[], void> {
-  if (value.type === "json")
+  if (value.type === "json") {
     for (const text of value.elements) yield [utf8("JSON.SET"), key, utf8("$"), text];
-  else
-    for (const { iterator, data } of value.elements)
-      yield [utf8("BF.LOADCHUNK"), key, utf8(`${iterator}`), data];
+    return;
+  }
+  const { loadCommand } = CHUNK_CODECS[value.type];
+  const head =
+    loadCommand === undefined
+      ? [utf8("LOADCHUNK"), key, utf8(KEY_TYPE_ROWS[value.type].redisName)]
+      : [utf8(loadCommand), key];
+  for (const { iterator, data } of value.elements) yield [...head, utf8(`${iterator}`), data];
 }
 
 function addition<Element>(

@@ -4,7 +4,6 @@
  */
 
 import { encodeObject } from "../../protocol/cbor-object.ts";
-import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
 import { recordLostData } from "../cluster/damage/damage-policy.ts";
@@ -46,7 +45,7 @@ export async function buildComponents(
   };
   const storage = await openStorage(services, identity);
   const base = { ...storage, ...buildMembership(services, identity, later) };
-  storage.buffer.chunks.isAllowed = () => base.membership.metadata.featureLevel.level >= LEVEL_10.level;
+  storage.buffer.chunks.isAllowed = base.membership.hasLevel10;
   const { time, server, timings } = services;
   const eventLoop = new EventLoopMonitor({ clock, time, backlog: server.backlog, tickMs: timings.tickMs });
   const host = buildHost(services, base, later, {

@@ -1,4 +1,3 @@
-import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
 import { Users } from "../cluster/access/users.ts";
 import { Administration } from "../cluster/administration.ts";
@@ -114,7 +113,7 @@ export function buildRouter(
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
     stepLimits,
-    commitsLargeSteps: () => membership.metadata.featureLevel.level >= LEVEL_10.level,
+    hasLevel10: membership.hasLevel10,
     timings: { silentMs: services.timings.silentGroupMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     backlog: services.backlog,

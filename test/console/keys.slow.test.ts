@@ -223,7 +223,7 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
     await client.command(["BF.INSERT", "filter", "CAPACITY", 500, "ITEMS", "a", "b"]);
     await client.command(["JSON.SET", "long-doc", "$", JSON.stringify(["x".repeat(300_000)])]);
     await visit(urlOf({ key: "filter" }), async (page) => {
-      await shows(detail(page), "Items 2 Capacity 500 expansion rate 2 Subfilters 1");
+      await shows(detail(page), /Capacity 500 .* Number of items inserted 2 Expansion rate 2/);
       await page.goto(urlOf({ key: "long-doc" }));
       await shows(detail(page), "These are the first 256");
       expect(await field(page, "Document").isEditable()).toBe(false);

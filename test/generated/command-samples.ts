@@ -13,6 +13,7 @@ import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
 import { JSON_ARGUMENTS } from "./json-samples.ts";
 import type { KeyType } from "./key-types.ts";
+import { byModuleType, CREATING_COMMANDS, MODULE_SAMPLES } from "./module-samples.ts";
 import { SORTED_SET_ARGUMENTS } from "./sorted-set-samples.ts";
 import { STREAM_ARGUMENTS } from "./stream-samples.ts";
 
@@ -129,13 +130,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "client|unblock": ["999999999"],
   "client|kill": ["ID 999999999"],
   "client|tracking": ["OFF"],
-  "bf.reserve": ["<write> 0.001 1000 EXPANSION 4"],
-  "bf.add bf.madd": ["<write> 8"],
-  "bf.insert": ["<write> ITEMS 8", "<write> CAPACITY 1000 ERROR 0.001 NONSCALING ITEMS 8"],
-  "bf.exists bf.mexists": ["<read> 7"],
-  "bf.card bf.info bf.debug": ["<read>"],
-  "bf.scandump": ["<read> 0", "<read> 1"],
-  "bf.loadchunk": ["<write> 2 7"],
+  ...Object.assign({}, ...Object.values(byModuleType((sample) => sample.arguments))),
   // An index that a sample left behind would change the replies of the others.
   "ft.create": ["sample PREFIX 1 <prefix> SCHEMA n NUMERIC n TAG"],
   "ft.alter": ["sample SCHEMA ADD added TEXT"],
@@ -175,7 +170,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
  * node.
  */
 const ERRORS: Readonly<Record<string, RegExp>> = {
-  "bf.reserve": /item exists/,
+  ...CREATING_COMMANDS,
   "ft.search ft.aggregate ft.hybrid ft.cursor ft.tagvals": /no such index/,
   "ft.info ft.drop ft.dropindex ft.alter ft.aliasadd ft.aliasupdate": /Unknown index name/i,
   "ft.create": /Duplicate field/,
@@ -196,7 +191,6 @@ const KEY_TYPES: Readonly<Record<string, KeyType>> = {
   stream: "stream",
   hyperloglog: "hyperloglog",
   json: "json",
-  bloom: "bloom",
 };
 
 const CHANGES_CONNECTION = /^([ps]?subscribe|monitor|multi|watch|select|auth|reset|quit|readonly)$/;
@@ -235,7 +229,10 @@ function sampleOf(command: Command, args: string): CommandSample {
 
 function typeOf({ name, row }: Command): KeyType {
   if (name.startsWith("sort")) return "list";
-  return KEY_TYPES[row.group] ?? "string";
+  if (name === "scandump" || name === "loadchunk") return "bloom";
+  return Object.hasOwn(MODULE_SAMPLES, row.group)
+    ? (row.group as KeyType)
+    : (KEY_TYPES[row.group] ?? "string");
 }
 
 function substitute(word: string, { keys, prefix, channel }: SampleNames): string | Uint8Array {

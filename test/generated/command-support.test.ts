@@ -6,13 +6,14 @@ import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import { createKey } from "./key-types.ts";
+import { CREATING_COMMANDS } from "./module-samples.ts";
 
 const cluster = sharedCluster({ nodes: 1, shards: 1, flags: ["--preset", "cluster"] });
 const KEYS = ["{t}a", "{t}b"] as const;
 
 /** The commands that a sample needs before it on its connection. */
 const BEFORE: Readonly<Record<string, readonly Word[][]>> = {
-  "bf.reserve": [["DEL", KEYS[0]]],
+  ...Object.fromEntries(Object.keys(CREATING_COMMANDS).map((name) => [name, [["DEL", KEYS[0]]]])),
   exec: [["MULTI"]],
   discard: [["MULTI"]],
   "client|caching": [["CLIENT", "TRACKING", "ON", "OPTIN"]],

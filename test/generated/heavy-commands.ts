@@ -2,10 +2,13 @@
  * Turns the sample of a command into requests that cost a node much more than their size suggests, and
  * defines the keys that they use.
  */
+
+import { isChunkedType } from "../../protocol/key-types.ts";
 import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
 import { IS_NIGHTLY } from "../support/rounds.ts";
 import type { CommandSample } from "./command-samples.ts";
 import type { KeyType } from "./key-types.ts";
+import { MODULE_SAMPLES } from "./module-samples.ts";
 
 export interface HeavyCommand {
   /** How the sample was changed. */
@@ -61,6 +64,11 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
       ? [Array.from({ length: ELEMENTS }, (_, i) => String(i))]
       : [["7"], ...large.map((element) => [element])];
   const value = shape === "many" ? "a" : LARGEST.slice(100);
+  if (type !== "hyperloglog" && isChunkedType(type)) {
+    const { create, add } = MODULE_SAMPLES[type];
+    const parts = Map.groupBy(batches[0]!, (_, at) => Math.floor(at / FILTER_BATCH_ITEMS));
+    return [...(create(key, "7") as string[][]), ...parts.values().flatMap((items) => add(key, items))];
+  }
   switch (type) {
     case "string":
       return [["SET", key, shape === "many" ? LARGEST.slice(0, 5000) : LARGEST]];
@@ -70,10 +78,6 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
       const members = Object.fromEntries(batches[0]!.map((name) => [name, value]));
       const list = batches[0]!.map(Number);
       return [["JSON.SET", key, "$", JSON.stringify({ ...members, number: 7, flag: true, list })]];
-    }
-    case "bloom": {
-      const parts = Map.groupBy(batches[0]!, (_, at) => Math.floor(at / FILTER_BATCH_ITEMS));
-      return [...parts.values()].map((items) => ["BF.MADD", key, ...items]);
     }
     case "list":
     case "set":

@@ -1,8 +1,15 @@
 /** Every type of key: how to create one that the command samples accept, and how to read it. */
 
-import { KEY_TYPES, keyTypeNamed, type KeyType as StoredType } from "../../protocol/key-types.ts";
+import {
+  isModuleType,
+  KEY_TYPES,
+  keyTypeNamed,
+  type ModuleType,
+  type KeyType as StoredType,
+} from "../../protocol/key-types.ts";
 import { withoutTimes } from "../support/server/random/replies.ts";
 import type { RespClient, Word } from "../support/server/resp-client.ts";
+import { MODULE_SAMPLES } from "./module-samples.ts";
 
 type Commands = readonly (readonly Word[])[];
 
@@ -42,20 +49,15 @@ const TYPES = {
     ],
     read: (key) => [["JSON.GET", key]],
   },
-  bloom: {
-    create: (key, element) => [["BF.ADD", key, element]],
-    read: (key) => [
-      ["BF.SCANDUMP", key, "1"],
-      ["BF.INFO", key],
-    ],
-  },
+  ...MODULE_SAMPLES,
   hyperloglog: { create: (key, element) => [["PFADD", key, element]], read: (key) => [["PFCOUNT", key]] },
 } as const satisfies Record<StoredType | "hyperloglog", TypeCommands>;
 
 export type KeyType = keyof typeof TYPES;
 
 /** Whether redis-server has the type only with a module, which the tests do not install. */
-export const needsModule = (type: KeyType): type is "json" | "bloom" => type === "json" || type === "bloom";
+export const needsModule = (type: KeyType): type is ModuleType =>
+  type !== "hyperloglog" && isModuleType(type);
 
 /** The collections that redis-server has without modules. */
 export const COLLECTION_TYPES = KEY_TYPES.filter((type) => type !== "string" && !needsModule(type));

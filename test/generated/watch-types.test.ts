@@ -10,6 +10,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { COMMAND_SAMPLES } from "./command-samples.ts";
 import { EXPIRES_AT_MS, VALUE } from "./key-states.ts";
 import { createKey, type KeyType } from "./key-types.ts";
+import { byModuleType } from "./module-samples.ts";
 
 const { node, port } = (await startMemoryNodes(1))[0]!;
 const client = await connect(`127.0.0.1:${port}`);
@@ -33,7 +34,7 @@ function grow(type: KeyType, key: string): string[][] {
       zset: [["ZADD", key, `${1000 + i}`, element]],
       stream: [["XADD", key, `8-${i + 1}`, element, VALUE]],
       json: [["JSON.SET", key, `$.member${i}`, JSON.stringify(element)]],
-      bloom: [["BF.ADD", key, element]],
+      ...byModuleType(({ add }) => add(key, [element])),
     };
     return commands[type];
   }).flat();

@@ -28,7 +28,7 @@ import type { OpenSides } from "../../src/migration/mirror/sides.ts";
 import { Omissions } from "../../src/migration/omissions.ts";
 import type { CommandSender } from "../../src/migration/stream-entries.ts";
 import { loadingCommands } from "../../src/migration/values.ts";
-import type { RdbFilter } from "../../src/redis/rdb/value.ts";
+import type { RdbChunks } from "../../src/redis/rdb/value.ts";
 import { DOCUMENT, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -270,7 +270,7 @@ test("the pages of a filter that grows keep its items, and those of a deleted on
     hasHeader ||= command[2] === 0;
   });
   for (const page of pages)
-    for (const command of loadingCommands(Buffer.from("copy"), page as RdbFilter))
+    for (const command of loadingCommands(Buffer.from("copy"), page as RdbChunks))
       await client.command(command);
   expect(await client.command<boolean>(["BF.EXISTS", "copy", "a"])).toBe(true);
 });

@@ -1,6 +1,7 @@
-/** JSON documents and Bloom filters for the tests that move data, and nodes to move them between. */
+/** Keys of all module types for the tests that move data, and nodes to move them between. */
 import { type Client, type CommandArgument, connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { MODULE_SAMPLES } from "../generated/module-samples.ts";
 import { type MemoryNodeOptions, startMemoryNodes } from "./server/memory-node.ts";
 
 /** `JSON.parse` would change its numbers and the order of its members. */
@@ -40,6 +41,9 @@ export async function writeModuleKeys(client: Client): Promise<void> {
     ["BF.RESERVE", "filter:large", 0.01, 1_000_000],
     ["BF.MADD", "filter:large", ...ITEMS.slice(0, 40)],
   ];
+  for (const [type, { create, add }] of Object.entries(MODULE_SAMPLES))
+    for (const command of [...create(`${type}:new`, "7"), ...create(type, "7"), ...add(type, ITEMS)])
+      commands.push([...command]);
   for (const command of commands) await client.commandBytes(command);
 }
 

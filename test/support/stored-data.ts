@@ -1,5 +1,6 @@
 import type { BytesReply, Client } from "../../src/client/client.ts";
 import { nameOfBytes } from "../../src/lib/bytes.ts";
+import { byModuleType } from "../generated/module-samples.ts";
 
 const READERS = {
   list: (key: Uint8Array) => ["LRANGE", key, 0, -1],
@@ -8,7 +9,7 @@ const READERS = {
   zset: (key: Uint8Array) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
   stream: (key: Uint8Array) => ["XINFO", "STREAM", key, "FULL", "COUNT", 0],
   json: (key: Uint8Array) => ["JSON.GET", key],
-  bloom: (key: Uint8Array) => ["DUMP", key],
+  ...byModuleType(() => (key: Uint8Array) => ["DUMP", key]),
 };
 
 /**

@@ -1,4 +1,5 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { KEY_TYPE_ROWS, type KeyType } from "../../../protocol/key-types.ts";
 import { expandHome } from "../../env/home-path.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
@@ -131,13 +132,6 @@ function sourceOptionsOf(options: Options): SourceOptions {
   };
 }
 
-/** For the types whose name is no noun, or has an irregular plural. */
-const NOUNS: Readonly<Record<string, readonly [one: string, several?: string]>> = {
-  hash: ["hash", "hashes"],
-  json: ["JSON document"],
-  bloom: ["Bloom filter"],
-};
-
 function importReply(tally: ImportTally, omissions: JobOmissions, isDryRun: boolean): Reply {
   const { written, existing, repeated, expired, excluded, libraries, indexes, keyspaces, sample } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
@@ -147,7 +141,10 @@ function importReply(tally: ImportTally, omissions: JobOmissions, isDryRun: bool
   for (const [name, types] of keyspaces) {
     const counts = Object.entries(types)
       .sort()
-      .map(([type, count]) => counted(count, ...(NOUNS[type] ?? [type])));
+      .map(([type, count]) => {
+        const [one, several] = KEY_TYPE_ROWS[type as KeyType].noun;
+        return counted(count, one, several);
+      });
     lines.push(`  keyspace ${name}: ${counts.join(", ")}`);
   }
   if (isDryRun && sample.length > 0)

@@ -1,8 +1,14 @@
 /**
  * `get` of a key that is no string, read with Redis commands: the first elements of a collection, a JSON
- * document, or the figures of a Bloom filter.
+ * document, or the figures of another module type.
  */
-import { type ElementType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
+import {
+  type ChunkedType,
+  type ElementType,
+  isChunkedType,
+  KEY_TYPE_ROWS,
+  keyTypeNamed,
+} from "../../../protocol/key-types.ts";
 import { type BytesReply, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import type { Client, CommandArgument } from "../../client/client.ts";
 import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
@@ -12,33 +18,14 @@ import { documentText, rawBytes, replyText } from "./redis-reply.ts";
 
 type Elements = BytesReply[] | Map<BytesReply, BytesReply>;
 
-interface CollectionReader {
-  readonly name: string;
-  read(client: Client, key: Uint8Array, limit: number): Promise<Elements>;
-}
+type CollectionReader = (client: Client, key: Uint8Array, limit: number) => Promise<Elements>;
 
 const READERS: Readonly<Record<ElementType, CollectionReader>> = {
-  list: {
-    name: "list",
-    read: (client, key, limit) => client.commandBytes(["LRANGE", key, 0, limit - 1]),
-  },
-  hash: {
-    name: "hash",
-    read: async (client, key, limit) => new Map(await scanItems(client, "HSCAN", key, limit)),
-  },
-  set: {
-    name: "set",
-    read: async (client, key, limit) =>
-      (await scanItems(client, "SSCAN", key, limit)).map(([member]) => member),
-  },
-  zset: {
-    name: "sorted set",
-    read: (client, key, limit) => readPairs(client, ["ZRANGE", key, 0, limit - 1, "WITHSCORES"]),
-  },
-  stream: {
-    name: "stream",
-    read: (client, key, limit) => readPairs(client, ["XRANGE", key, "-", "+", "COUNT", limit]),
-  },
+  list: (client, key, limit) => client.commandBytes(["LRANGE", key, 0, limit - 1]),
+  hash: async (client, key, limit) => new Map(await scanItems(client, "HSCAN", key, limit)),
+  set: async (client, key, limit) => (await scanItems(client, "SSCAN", key, limit)).map(([member]) => member),
+  zset: (client, key, limit) => readPairs(client, ["ZRANGE", key, 0, limit - 1, "WITHSCORES"]),
+  stream: (client, key, limit) => readPairs(client, ["XRANGE", key, "-", "+", "COUNT", limit]),
 };
 
 /** The elements are not from one moment if the key changes meanwhile. */
@@ -46,11 +33,10 @@ export async function collectionReply(client: Client, key: Uint8Array, limit: nu
   const type = keyTypeNamed(await client.command<string>(["TYPE", key]));
   if (type === undefined || type === "string") return valueReply(await client.get(key));
   if (type === "json") return await documentReply(client, key);
-  if (type === "bloom") return await filterReply(client, key);
-  const { name, read } = READERS[type];
-  const { unit, lengthCommand } = KEY_TYPE_ROWS[type];
+  if (isChunkedType(type)) return await infoReply(client, key, type);
+  const { noun, unit, lengthCommand } = KEY_TYPE_ROWS[type];
   const length = await client.command<number>([lengthCommand, key]);
-  const elements = await read(client, key, Math.max(1, Math.min(limit, length)));
+  const elements = await READERS[type](client, key, Math.max(1, Math.min(limit, length)));
   const more = length > limit;
   // A JSON object would reorder members that look like numbers.
   const value = type === "hash" ? elements : [...elements];
@@ -59,7 +45,7 @@ export async function collectionReply(client: Client, key: Uint8Array, limit: nu
     isValue: true,
     notice: more ? `(${length - limit} more not shown: raise --limit)` : undefined,
     text: (look) =>
-      `(${name} of ${counted(length, unit[0], unit[1])})\n${replyText(elements, look, type === "zset", Infinity)}`,
+      `(${noun[0]} of ${counted(length, unit[0], unit[1])})\n${replyText(elements, look, type === "zset", Infinity)}`,
     json: () => ({ found: true, type, length, value: replyAsJson(value), more }),
     raw: () => rawBytes(elements),
   };
@@ -78,13 +64,14 @@ async function documentReply(client: Client, key: Uint8Array): Promise<Reply> {
   };
 }
 
-async function filterReply(client: Client, key: Uint8Array): Promise<Reply> {
-  const info = await client.commandBytes(["BF.INFO", key]);
+async function infoReply(client: Client, key: Uint8Array, type: ChunkedType): Promise<Reply> {
+  const { infoCommand, noun } = KEY_TYPE_ROWS[type];
+  const info = await client.commandBytes([infoCommand, key]);
   return {
     ok: true,
     isValue: true,
-    text: (look) => `(Bloom filter)\n${replyText(info, look, false)}`,
-    json: () => ({ found: true, type: "bloom", value: replyAsJson(info) }),
+    text: (look) => `(${noun[0]})\n${replyText(info, look, false)}`,
+    json: () => ({ found: true, type, value: replyAsJson(info) }),
     raw: () => rawBytes(info),
   };
 }

@@ -23,15 +23,18 @@ const PAGE_BYTES = 512 * 1024;
 /** One slice takes a fraction of a millisecond. */
 const SLICE_ROWS = 256;
 
-/** Without DUMP, a user needs one command of each inner list. The request itself needs SCAN and GET. */
-const READ_COMMANDS: Readonly<Record<CollectionType, readonly (readonly string[])[]>> = {
+/**
+ * Without DUMP, a user needs one command of each inner list, or SCANDUMP for other types. The request itself
+ * needs SCAN and GET.
+ */
+const READ_COMMANDS: Readonly<Partial<Record<CollectionType, readonly (readonly string[])[]>>> = {
   list: [["lrange"]],
   set: [["sscan", "smembers"]],
   zset: [["zscan", "zrange"]],
   hash: [["hscan", "hgetall"]],
   stream: [["xrange"], ["xinfo|stream"], ["xpending"]],
   json: [["json.get"]],
-  bloom: [["bf.scandump"]],
+  bloom: [["bf.scandump", "scandump"]],
 };
 
 /**
@@ -104,6 +107,9 @@ function missingCommand(permissions: Permissions, entry: EngineIterator): string
   const others =
     type === "string" || permissions.mayRun("dump")
       ? []
-      : [...READ_COMMANDS[type], ...(fieldExpiryOf(entry) === undefined ? [] : [["hpexpiretime", "hpttl"]])];
+      : [
+          ...(READ_COMMANDS[type] ?? [["scandump"]]),
+          ...(fieldExpiryOf(entry) === undefined ? [] : [["hpexpiretime", "hpttl"]]),
+        ];
   return [...needs, ...others].find((commands) => !commands.some((name) => permissions.mayRun(name)))?.[0];
 }

@@ -1,5 +1,5 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { type FeatureLevel, LOWEST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
+import { type FeatureLevel, LEVEL_10, LOWEST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
 import {
   type GroupId,
   type KeyspaceId,
@@ -119,6 +119,8 @@ type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & {
 export class Membership {
   /** The limits on steps, which follow the smallest member. */
   readonly stepLimits = (): StepLimits => this.smallest.limits;
+
+  readonly hasLevel10 = (): boolean => this.metadata.featureLevel.level >= LEVEL_10.level;
   #smallest: (SmallestMember & { readonly metadata: ClusterMetadata }) | undefined;
   readonly #deps: MembershipDependencies;
   readonly #firstSets: readonly ReplicaSet[];

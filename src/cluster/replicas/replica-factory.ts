@@ -247,6 +247,7 @@ export class ReplicaFactory {
     const writes = {
       ...commands,
       stepLimits,
+      hasLevel10: membership.hasLevel10,
       limits: sizeLimits,
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       pendingBytesOfNode: (): number =>

@@ -1,12 +1,11 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
-import type { KeyType } from "../../../protocol/key-types.ts";
+import { isChunkedType, type KeyType } from "../../../protocol/key-types.ts";
 import { bytes } from "../../health/figures.ts";
 import { parseLine, previewOf } from "../bytes.ts";
 import { Failure } from "../controls.tsx";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
-import { BloomFilter } from "./bloom-filter.tsx";
 import { CollectionEditor } from "./collection-editor.tsx";
 import { COLLECTIONS } from "./collections.ts";
 import { ConsumerGroups } from "./consumer-groups.tsx";
@@ -17,6 +16,7 @@ import { Explained } from "./explained.tsx";
 import type { Explanation, Store } from "./store.ts";
 import { StringEditor } from "./string-editor.tsx";
 import { mayLeave, useUnsaved } from "./unsaved.ts";
+import { ValueInfo } from "./value-info.tsx";
 
 interface Props {
   readonly store: Store;
@@ -79,8 +79,8 @@ function OpenKey(
   const [key] = useState(props.bytes);
   const storedType = (explanation.type ?? "string") as KeyType;
   // A collection vanishes with its last element. Its editor stays, because it may hold typed text. A
-  // Bloom filter has no editor that could create it again.
-  const [newType, setNewType] = useState<KeyType>(storedType === "bloom" ? "string" : storedType);
+  // value such as a Bloom filter has no editor that could create it again.
+  const [newType, setNewType] = useState<KeyType>(isChunkedType(storedType) ? "string" : storedType);
   const [refreshes, setRefreshes] = useState(0);
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   useUnsaved(draft !== undefined && isChanged(draft));
@@ -154,8 +154,8 @@ function OpenKey(
         <StringEditor key={refreshes} {...editor} draft={draft} onDraft={setDraft} />
       ) : type === "json" ? (
         <DocumentEditor key={refreshes} {...editor} />
-      ) : type === "bloom" ? (
-        <BloomFilter key={refreshes} {...editor} />
+      ) : isChunkedType(type) ? (
+        <ValueInfo key={refreshes} {...editor} type={type} />
       ) : (
         <CollectionEditor key={`${type} ${refreshes}`} {...editor} type={type} />
       )}

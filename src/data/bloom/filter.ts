@@ -4,8 +4,8 @@
  * its capacity, a larger one follows.
  *
  * The filter is a collection. Its tree holds the layout (`layout.ts`) under the empty key, and the bits
- * (`sparse-bits.ts`). The number of items in the newest subfilter is the collection's state, so that adding
- * an item does not rewrite the layout. For example, `BF.ADD seen Ada` does this:
+ * (`../sparse-bits.ts`). The number of items in the newest subfilter is the collection's state, so that
+ * adding an item does not rewrite the layout. For example, `BF.ADD seen Ada` does this:
  *
  *     const filter = BloomFilter.open(transaction, key);
  *     if (filter.add(item) === "added") filter.save("bf.add");
@@ -14,6 +14,7 @@ import { assert } from "../../lib/assert.ts";
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { Collection } from "../collection.ts";
 import type { EventName } from "../events.ts";
+import { SparseBits } from "../sparse-bits.ts";
 import type { Transaction } from "../transaction.ts";
 import { NO_BYTES } from "../tree/page.ts";
 import {
@@ -27,30 +28,25 @@ import {
   OPTION,
   type Subfilter,
 } from "./layout.ts";
-import { SparseBits } from "./sparse-bits.ts";
 
 const LAYOUT_KEY = NO_BYTES;
 const STATE_BYTES = 6;
 /** What the log needs for an edit of the root page, in addition to the key, and a margin for its CPU time. */
 const ROOT_EDIT_BYTES = 64;
-/** Reading or writing a chunk of this size takes a few milliseconds. */
-const CHUNK_BYTES_MAX = 1024 * 1024;
-/** Sending this many zeros costs about as much as starting another chunk. */
-export const GAP_BYTES_MAX = 16 * 1024;
 
 /** `full`: the filter does not scale. `cannotGrow`: another subfilter would exceed a limit. */
 export type AddResult = "added" | "present" | "full" | "cannotGrow";
 
 export class BloomFilter {
+  readonly bits: SparseBits;
   readonly #collection: Collection;
   readonly #keyBytes: number;
-  readonly #bits: SparseBits;
   #layout: Layout;
 
   private constructor(collection: Collection, key: Uint8Array, layout: Layout) {
     this.#collection = collection;
     this.#keyBytes = key.length;
-    this.#bits = new SparseBits(collection.tree);
+    this.bits = new SparseBits(collection.tree);
     this.#layout = layout;
   }
 
@@ -90,7 +86,7 @@ export class BloomFilter {
       this.#collection.tree.set(LAYOUT_KEY, encodeLayout(grown));
     }
     const newest = this.#newest;
-    for (let index = 0; index < newest.hashes; index++) this.#bits.set(bitOf(newest, hash, index));
+    for (let index = 0; index < newest.hashes; index++) this.bits.set(bitOf(newest, hash, index));
     newest.items++;
     return "added";
   }
@@ -104,31 +100,8 @@ export class BloomFilter {
     for (const subfilter of this.#layout.subfilters) {
       const needsAll = isAdding && subfilter === this.#newest;
       for (let index = 0; index < subfilter.hashes; index++)
-        if (attempt(() => this.#bits.has(bitOf(subfilter, hash, index))) === false && !needsAll) break;
+        if (attempt(() => this.bits.has(bitOf(subfilter, hash, index))) === false && !needsAll) break;
     }
-  }
-
-  /**
-   * Returns the next bytes of one subfilter from `offset` on, with the offset of their end. In a subfilter
-   * that needs several chunks, long runs of zeros are skipped. `undefined`: no chunk is left.
-   */
-  readChunk(offset: number): { readonly data: Uint8Array; readonly end: number } | undefined {
-    for (const { start, bytes } of this.#layout.subfilters) {
-      const from = Math.max(start, offset);
-      const end = start + bytes;
-      if (from >= end) continue;
-      const run =
-        bytes <= CHUNK_BYTES_MAX
-          ? ([from, end] as const)
-          : this.#bits.findRun(from, end, CHUNK_BYTES_MAX, GAP_BYTES_MAX);
-      if (run !== undefined) return { data: this.#bits.read(...run), end: run[1] };
-    }
-    return undefined;
-  }
-
-  /** Overwrites the bytes from `offset` on. They must lie within the subfilters. */
-  writeChunk(offset: number, data: Uint8Array): void {
-    this.#bits.write(offset, data);
   }
 
   save(event: EventName): void {
@@ -152,7 +125,7 @@ export class BloomFilter {
   #contains(hash: ItemHash): boolean {
     const found = this.#layout.subfilters.findLast((subfilter) => {
       for (let index = 0; index < subfilter.hashes; index++)
-        if (!this.#bits.has(bitOf(subfilter, hash, index))) return false;
+        if (!this.bits.has(bitOf(subfilter, hash, index))) return false;
       return true;
     });
     return found !== undefined;

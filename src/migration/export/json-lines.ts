@@ -1,7 +1,7 @@
 /** Writes JSON Lines. `docs/reference/file-formats.md` describes the records. */
 
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
-import { isModuleType } from "../../../protocol/key-types.ts";
+import { isModuleType, KEY_TYPE_ROWS, LAST_TYPE_OF_LEVEL_9 } from "../../../protocol/key-types.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { formatId } from "../../data/stream/id.ts";
 import type { FileHandle } from "../../env/env.ts";
@@ -23,6 +23,7 @@ export const EXPORT_VERSIONS = {
   withFieldDeadlines: 2,
   withModuleTypes: 3,
   withIndexes: 4,
+  withTypesOfLevel10: 5,
 } as const;
 
 const BUFFERED_CHARACTERS = 256 * 1024;
@@ -100,6 +101,7 @@ async function writeCollection(
         lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
       if (type === "hash" && chunk.hasDeadlines) version = EXPORT_VERSIONS.withFieldDeadlines;
       if (isModuleType(type)) version = EXPORT_VERSIONS.withModuleTypes;
+      if (KEY_TYPE_ROWS[type].number > LAST_TYPE_OF_LEVEL_9) version = EXPORT_VERSIONS.withTypesOfLevel10;
       if (!isLast) await checkpoint();
     }
     return version;
@@ -132,7 +134,7 @@ function elementsAsJson(chunk: Exclude<Chunk, { type: "json" }>): unknown[] {
       ]);
     case "stream":
       return chunk.elements.map(({ id, fields }) => [formatId(id), fields.map(bytesAsJson)]);
-    case "bloom":
+    default:
       return chunk.elements.map(({ iterator, data }) => [iterator, { base64: data.toBase64() }]);
   }
 }

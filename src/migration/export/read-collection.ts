@@ -1,11 +1,17 @@
 /** Reads a collection: at once with DUMP, or in pages if it is large. */
 
-import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
+import {
+  type ChunkedType,
+  type CollectionType,
+  isChunkedType,
+  KEY_TYPE_ROWS,
+} from "../../../protocol/key-types.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { bytesOf, decodeLayout, type Layout } from "../../data/bloom/layout.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
+import { NOT_FOUND } from "../../redis/commands/chunks.ts";
 import type { RdbField } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal, type Value } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -26,7 +32,6 @@ const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 /** The replies of HPEXPIRETIME that are not times. */
 const NO_FIELD = -2;
 const NO_DEADLINE = -1;
-const NO_FILTER = "ERR not found";
 const REPLACED_FILTER = "the filter was replaced while it was read";
 
 /** A key was deleted while its pages were read. */
@@ -83,6 +88,7 @@ export async function* pagesOf(
   try {
     if (type === "json") return yield await documentOf(run, key);
     if (type === "bloom") return yield* filterPages(run, key);
+    if (isChunkedType(type)) return yield* chunkPages(run, key, type);
     const length = await run<number>(KEY_TYPE_ROWS[type].lengthCommand, key);
     const count = pageLength(bytes, length);
     if (type === "stream") yield* streamParts(job, client, key, count);
@@ -103,7 +109,7 @@ export async function* pagesOf(
     }
   } catch (error) {
     if (isReply(error, "WRONGTYPE")) throw new Refusal("the key changed its type while it was read");
-    throw isReply(error, NO_STREAM) || isReply(error, NO_FILTER) ? new Vanished() : error;
+    throw isReply(error, NO_STREAM) || isReply(error, NOT_FOUND) ? new Vanished() : error;
   }
   if (!(await exists())) throw new Vanished();
 }
@@ -112,6 +118,19 @@ async function documentOf(run: Run, key: Uint8Array): Promise<Page> {
   const text = await run<Uint8Array | null>("JSON.GET", key);
   if (text === null) throw new Vanished();
   return { type: "json", elements: [text] };
+}
+
+/** The chunks of two revisions need not form a valid value. */
+async function* chunkPages(run: Run, key: Uint8Array, type: ChunkedType): AsyncGenerator<Page, void> {
+  let first: number | undefined;
+  for (let position = 0; ; ) {
+    const [iterator, data, revision] = await run<[number, Uint8Array, number]>("SCANDUMP", key, position);
+    first ??= revision;
+    if (revision !== first) throw new Refusal("the key changed while it was read");
+    if (iterator === 0) return;
+    yield { type, elements: [{ iterator, data }] };
+    position = iterator;
+  }
 }
 
 /**

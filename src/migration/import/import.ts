@@ -8,10 +8,10 @@ import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { Client } from "../../client/cluster-client.ts";
-import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { CHUNK_CODECS } from "../../redis/rdb/chunk-codecs.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
-import { RDB_TYPE } from "../../redis/rdb/value.ts";
+import { HEADER_ITERATOR, isChunked, RDB_TYPE } from "../../redis/rdb/value.ts";
 import { field } from "../export/read-stream.ts";
 import { askerOf, describeIndex } from "../index-info.ts";
 import { type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
@@ -188,7 +188,7 @@ class Importer {
       const first = (await chunks.next()).value as Chunk;
       if (this.#excludes(first.type)) return;
       const payload =
-        first.isLast && first.bytes <= VALUE_BYTES_MAX && !isLargeFilter(first)
+        first.isLast && first.bytes <= VALUE_BYTES_MAX && declaredBytesOf(first) <= PAYLOAD_BYTES_MAX
           ? resultOf(encodePayload(first, 11))
           : undefined;
       // A single element of the largest size does not fit into the argument of RESTORE.
@@ -267,11 +267,10 @@ class Importer {
   }
 }
 
-/** The chunks of a filter leave out runs of zeros, but its payload has them. */
-function isLargeFilter(chunk: Chunk): boolean {
-  const header = chunk.type === "bloom" ? chunk.elements[0] : undefined;
-  const layout = header && decodeLayout(header.data);
-  return layout !== undefined && bytesOf(layout) > PAYLOAD_BYTES_MAX;
+/** The chunks of a filter or sketch leave out runs of zeros, but its payload has them. */
+function declaredBytesOf(chunk: Chunk): number {
+  if (!isChunked(chunk) || chunk.elements[0]?.iterator !== HEADER_ITERATOR) return 0;
+  return CHUNK_CODECS[chunk.type].declaredBytes(chunk.elements[0].data);
 }
 
 async function* joined(first: Chunk, rest: AsyncIterable<Chunk>): AsyncGenerator<Chunk, void> {

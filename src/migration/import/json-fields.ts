@@ -5,7 +5,7 @@ import { Refusal } from "../items.ts";
 import { plainName } from "./csv.ts";
 import { isLong, refuseOversized } from "./json-size.ts";
 import { fieldOf, membersOf, slicesOf, spansOf } from "./json-text.ts";
-import { DEPTHS, exactValue, isExact, unexpected } from "./json-values.ts";
+import { depthOf, exactValue, isExact, unexpected } from "./json-values.ts";
 
 /** The name of a field, and its colon. */
 const LABEL = /^\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:/;
@@ -67,7 +67,7 @@ export class JsonFields {
     const long = this.#longText(name);
     if (long !== undefined) return exactValue(checkedValue(long), 0);
     const parsed = this.#record[this.#nameOf(name)];
-    return isExact(parsed, DEPTHS[type], type) ? parsed : exactValue(this.text(name), DEPTHS[type]);
+    return isExact(parsed, depthOf(type), type) ? parsed : exactValue(this.text(name), depthOf(type));
   }
 
   /** The value of a field that exists, as it is written. A long one may be invalid. */
@@ -84,7 +84,7 @@ export class JsonFields {
   *exactParts(name: string, type: KeyType): Generator<unknown, void> {
     const long = this.#longText(name);
     if (long === undefined) return yield this.exact(name, type);
-    const depth = DEPTHS[type];
+    const depth = depthOf(type);
     refuseOversized(long, depth);
     for (const slice of slicesOf(long)) {
       const parsed = parse(slice);

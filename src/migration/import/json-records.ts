@@ -3,7 +3,13 @@
  * true`.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
-import { type CollectionType, KEY_TYPE_ROWS, type KeyType } from "../../../protocol/key-types.ts";
+import {
+  type CollectionType,
+  KEY_TYPE_ROWS,
+  KEY_TYPES,
+  type KeyType,
+  keyTypeNamed,
+} from "../../../protocol/key-types.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { equalBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
@@ -25,7 +31,7 @@ import { expectedNames, JsonFields } from "./json-fields.ts";
 import type { JsonRecord } from "./json-pages.ts";
 import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
-import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
+import { arrayOf, bytesOf, collectionOf, integerOf, unexpected } from "./json-values.ts";
 import { DUMP_STATISTICS, deadlineFieldOf, dumpedExpiryOf, GEM_FIELDS, isDumpRecord } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
@@ -274,11 +280,9 @@ function indexOf(fields: JsonFields, keyspace: string | undefined): IndexItem {
 
 function typeOf(fields: JsonFields): KeyType {
   const type = fields.get("type");
-  if (type === DOCUMENT_TYPE) return "json";
   const name = typeof type === "string" ? plainName(type) : "";
-  return Object.hasOwn(DEPTHS, name)
-    ? (name as KeyType)
-    : unexpected(`one of the types ${Object.keys(DEPTHS).join(", ")}`, type);
+  const known = KEY_TYPES.find((own) => own === name) ?? keyTypeNamed(String(type));
+  return known ?? unexpected(`one of the types ${KEY_TYPES.join(", ")}`, type);
 }
 
 function keyspaceOf(value: unknown): string | undefined {

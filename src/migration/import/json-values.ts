@@ -11,17 +11,12 @@ import type { RdbConsumer, RdbEntry, RdbField, RdbGroup, RdbStreamState } from "
 import { type Collection, Refusal } from "../items.ts";
 import { compact, fieldOf, membersOf } from "./json-text.ts";
 
-/** By type, the levels of arrays or objects above the strings of a value. */
-export const DEPTHS: Readonly<Record<KeyType, number>> = {
-  string: 0,
-  list: 1,
-  set: 1,
-  hash: 2,
-  zset: 2,
-  stream: 3,
-  json: 0,
-  bloom: 2,
-};
+const DEPTHS: Readonly<Partial<Record<KeyType, number>>> = { string: 0, json: 0, list: 1, set: 1, stream: 3 };
+
+/** The levels of arrays or objects above the strings of a value. Most types have a list of pairs. */
+export function depthOf(type: KeyType): number {
+  return DEPTHS[type] ?? 2;
+}
 
 type Keeps = (value: unknown) => boolean;
 
@@ -85,11 +80,11 @@ export function collectionOf(
     }
     case "stream":
       return streamOf(items.map(identifiedOf), stream, keeps);
-    case "bloom": {
+    default: {
       const chunks = items
         .map(pairOf)
         .map(([at, data]) => ({ iterator: integerOf(at), data: bytesOf(data) }));
-      // The last reply of BF.SCANDUMP only ends the scan.
+      // The last reply of SCANDUMP only ends the scan.
       return { type, elements: chunks.filter(({ iterator, data }) => iterator > 0 || data.length > 0) };
     }
   }

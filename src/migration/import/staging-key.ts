@@ -7,7 +7,8 @@ import { FlotillaError } from "../../client/errors.ts";
 import { formatId } from "../../data/stream/id.ts";
 import { bytes } from "../../health/figures.ts";
 import { concatBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
-import type { RdbEntry, RdbField } from "../../redis/rdb/value.ts";
+import { NOT_FOUND } from "../../redis/commands/chunks.ts";
+import { isChunked, type RdbEntry, type RdbField } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
@@ -51,7 +52,7 @@ export class StagingKey {
 
   async append(chunk: Chunk): Promise<void> {
     const { key, length: before } = this;
-    if (chunk.type === "json" || chunk.type === "bloom") return this.#load(chunk);
+    if (chunk.type === "json" || isChunked(chunk)) return this.#load(chunk);
     const isOrdered = chunk.type === "stream" || !additionOf(chunk).isRepeatable;
     const { lengthCommand } = KEY_TYPE_ROWS[chunk.type];
     const measure = (): Promise<number> => this.#client.command<number>([lengthCommand, key]);
@@ -115,7 +116,7 @@ export class StagingKey {
     await this.#client.delete(this.key).catch(() => undefined);
   }
 
-  /** Writes a document, or a part of a filter. The commands of a filter fail if its key was evicted. */
+  /** Writes a document, or some chunks. The commands for chunks fail if the key was evicted. */
   async #load(chunk: Extract<Chunk, { type: ModuleType }>): Promise<void> {
     const commands = [...loadingCommands(this.key, chunk)];
     const creation = this.length === 0 ? commands.shift() : undefined;
@@ -126,7 +127,7 @@ export class StagingKey {
       });
     }
     await settled([this.prolong(), ...commands.map((command) => this.run(command))]).catch(async (error) => {
-      throw isRejection(error) && error.message === "ERR not found" ? await this.lossOfElements() : error;
+      throw isRejection(error) && error.message === NOT_FOUND ? await this.lossOfElements() : error;
     });
     this.length += chunk.elements.length;
   }

@@ -1,5 +1,5 @@
 /** Estimates the sizes of keys without reading them, so that a DUMP holds no surprise. */
-import { KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
+import { isModuleType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import type { Store } from "./store.ts";
 
@@ -34,7 +34,7 @@ async function roughSizesOf(store: Store, database: number, keys: Words): Promis
   const sizes = types.map((type): number => (type === "none" || type === null ? 0 : OTHER_BYTES));
   for (const [type, indexes] of Map.groupBy(keys.keys(), (at) => keyTypeNamed(String(types[at])))) {
     const command =
-      type === "string" ? "STRLEN" : type && type !== "bloom" && KEY_TYPE_ROWS[type].lengthCommand;
+      type === "string" ? "STRLEN" : type && !isModuleType(type) && KEY_TYPE_ROWS[type].lengthCommand;
     if (!command) continue;
     const lengths = await store.ask(
       database,

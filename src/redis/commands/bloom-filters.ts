@@ -328,7 +328,7 @@ function scanDump(transaction: Transaction, args: Arguments, reply: Reply): void
   const filter = openExisting(transaction, args[1]!);
   const iterator = parseCount(args[2]!) ?? fail("Second argument must be numeric");
   const header = iterator === 0 ? { data: encodeLayout(filter.layout), end: 0 } : undefined;
-  const chunk = iterator > 0 ? filter.readChunk(iterator - 1) : header;
+  const chunk = iterator > 0 ? filter.bits.readChunk(filter.layout.subfilters, iterator - 1) : header;
   reply.arrayHeader(2);
   reply.integer(chunk === undefined ? 0 : chunk.end + 1);
   reply.bulk(chunk?.data ?? new Uint8Array(0));
@@ -349,7 +349,7 @@ function loadChunk(transaction: Transaction, args: Arguments, reply: Reply): voi
       fail("ERR invalid offset - no link found");
     if (offset + data.length > subfilter.start + subfilter.bytes)
       fail("ERR invalid chunk - Too big for current filter");
-    filter.writeChunk(offset, data);
+    filter.bits.write(offset, data);
   }
   filter.save("bf.loadchunk");
   reply.simple("OK");

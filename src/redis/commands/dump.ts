@@ -19,7 +19,7 @@ const DUMP: CommandRow = {
   differences: [
     "The payload has the format of Redis 7.0. The payload of a hash whose fields expire needs Redis" +
       " 7.4 or later, and Valkey refuses it.",
-    "A collection or a Bloom filter may have at most 16 MiB.",
+    "A value other than a string or a JSON document may have at most 16 MiB. `SCANDUMP` reads larger ones of module types.",
   ],
   syntax: "key",
   execute: (transaction, args, reply) => dump(transaction, args[1]!, reply),

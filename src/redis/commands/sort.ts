@@ -198,11 +198,7 @@ function openSource(transaction: Transaction, key: Uint8Array): Source | undefin
       const range: Source["range"] = (from, to, isReverse) => set.range(size + from, size + to, isReverse);
       return { isSet: false, size, range, elementAt: set.fieldOf.bind(set) };
     }
-    case "string":
-    case "hash":
-    case "stream":
-    case "json":
-    case "bloom":
+    default:
       throw wrongType();
   }
 }

@@ -6,10 +6,10 @@ import { concatBytes } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { ArraySource } from "./byte-source.ts";
 import { FOOTER_BYTES, resultOf } from "./dump-payload.ts";
-import { FilterWriter, readFilter } from "./filter-codec.ts";
+import { FILTER_CODEC } from "./filter-codec.ts";
 import { decompress, decompressInParts } from "./lzf.ts";
 import { RdbInput } from "./primitives.ts";
-import { type FilterChunk, RdbError } from "./value.ts";
+import { RdbError, type ValueChunk } from "./value.ts";
 
 /** RedisBloom 8.8.0 wrote this payload. The filter follows the type and the module id. */
 const OF_REDIS = (await Bun.file(`${import.meta.dir}/testdata/redisbloom-8.8.dump`).bytes()).subarray(
@@ -20,19 +20,19 @@ const OF_REDIS = (await Bun.file(`${import.meta.dir}/testdata/redisbloom-8.8.dum
 const LAYOUT = newLayout({ capacity: 100, errorRate: 0.01, expansion: 2, isScaling: true })!;
 const HEADER = { iterator: 1, data: encodeLayout(LAYOUT) };
 
-function read(bytes: Uint8Array, encoding = 4, expandedBytesMax = 1_000_000): FilterChunk[] {
-  return [...readFilter(new RdbInput(new ArraySource(bytes), expandedBytesMax), encoding).elements];
+function read(bytes: Uint8Array, encoding = 4, expandedBytesMax = 1_000_000): ValueChunk[] {
+  return [...FILTER_CODEC.readRdb(new RdbInput(new ArraySource(bytes), expandedBytesMax), encoding)];
 }
 
-function write(chunks: readonly FilterChunk[]): Uint8Array {
+function write(chunks: readonly ValueChunk[]): Uint8Array {
   const writer = new ByteWriter(64);
-  const filter = new FilterWriter();
+  const filter = FILTER_CODEC.rdbWriter();
   for (const chunk of chunks) resultOf(filter.write(writer, [chunk]));
   resultOf(filter.end(writer));
   return writer.copy();
 }
 
-const ones = (start: number, end: number): FilterChunk => ({
+const ones = (start: number, end: number): ValueChunk => ({
   iterator: end + 1,
   data: new Uint8Array(end - start).fill(1),
 });
@@ -74,7 +74,7 @@ test("a damaged filter is refused, or can be written again", () => {
   for (let round = 0; round < 500; round++) {
     const damaged = OF_REDIS.slice(0, round % 10 === 0 ? random.below(OF_REDIS.length) : undefined);
     damaged[random.below(round % 2 === 0 ? 120 : OF_REDIS.length)] = random.below(256);
-    let chunks: FilterChunk[];
+    let chunks: ValueChunk[];
     try {
       chunks = read(damaged);
     } catch (error) {

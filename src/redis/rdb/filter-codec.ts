@@ -1,5 +1,5 @@
 /**
- * Converts a Bloom filter between RDB, its chunks (`RdbFilter`) and a stored key. No direction holds the
+ * Converts a Bloom filter between RDB, its chunks (`RdbChunks`) and a stored key. No direction holds the
  * whole filter in memory. In RDB, the module id is followed by tagged items:
  *
  *     filter    = items, number of subfilters, options, expansion, subfilters, end
@@ -8,7 +8,7 @@
  * Encodings below 4 lack the expansion, and encoding 1 also lacks the options.
  */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
-import { BloomFilter, GAP_BYTES_MAX } from "../../data/bloom/filter.ts";
+import { BloomFilter } from "../../data/bloom/filter.ts";
 import {
   bytesOf,
   decodeLayout,
@@ -19,34 +19,33 @@ import {
   totalOf,
   validated,
 } from "../../data/bloom/layout.ts";
-import type { Transaction } from "../../data/transaction.ts";
-import { equalBytes } from "../../lib/bytes.ts";
-import type { Resumable } from "../command.ts";
-import { CommandError } from "../errors.ts";
-import { viewOf } from "./byte-source.ts";
-import { type RdbInput, writeUint64 } from "./primitives.ts";
-import { type FilterChunk, MODULE_TAG, malformed, RdbError, type RdbFilter } from "./value.ts";
+import { type ArrayItems, ArrayWriter, digestOfArray, readArray, storedArray } from "./array-chunks.ts";
+import type { ChunkCodec, StoredChunks } from "./chunk-codec.ts";
+import { expectEncoding, readDouble, readUnsigned, writeDouble, writeUnsigned } from "./module-items.ts";
+import type { RdbInput } from "./primitives.ts";
+import { HEADER_ITERATOR, MODULE_TAG, malformed, type ValueChunk } from "./value.ts";
 
-const ZEROS = new Uint8Array(GAP_BYTES_MAX);
 const BAD_LAYOUT = "the parameters of a Bloom filter are invalid";
 
-/**
- * Begins to read a filter after its module id. Both this function and the iteration throw `RdbError`.
- *
- * RDB has the parameters between the bits, but the first chunk needs them all. So there are two passes.
- */
-export function readFilter(input: RdbInput, encoding: number): RdbFilter {
-  if (encoding < 1 || encoding > 4)
-    throw new RdbError(
-      "unsupported",
-      `the Bloom filter has the encoding ${encoding}, which is not supported`,
-    );
-  return { type: "bloom", elements: readChunks(input, readLayout(input.ahead(), encoding)) };
-}
+export const FILTER_CODEC: ChunkCodec = {
+  encoding: 4,
+  // RDB has the parameters between the bits, but the header needs them all. So there are two passes.
+  readRdb: (input, encoding) => {
+    expectEncoding("Bloom filter", encoding, 1, 4);
+    return readChunks(input, readLayout(input.ahead(), encoding));
+  },
+  rdbWriter: () => new ArrayWriter(itemsOf),
+  open: (transaction, key) => storedChunksOf(BloomFilter.open(transaction, key)!),
+  create: (transaction, key, header, deadline) =>
+    storedChunksOf(BloomFilter.create(transaction, key, layoutIn(header), deadline)),
+  declaredBytes: (header) => bytesOf(layoutIn(header)),
+  digest: digestOfArray,
+  loadCommand: "BF.LOADCHUNK",
+};
 
 function readLayout(input: RdbInput, encoding: number): Layout {
-  const unsigned = (): number => input.tagged(MODULE_TAG.unsigned).count();
-  const double = (): number => viewOf(input.tagged(MODULE_TAG.double).source.bytes(8)).getFloat64(0, true);
+  const unsigned = (): number => readUnsigned(input);
+  const double = (): number => readDouble(input);
   const total = unsigned();
   const count = unsigned();
   if (count > HALVINGS_MAX) malformed(BAD_LAYOUT);
@@ -71,141 +70,37 @@ function readLayout(input: RdbInput, encoding: number): Layout {
   return layout !== undefined && totalOf(layout, "items") === total ? layout : malformed(BAD_LAYOUT);
 }
 
-function* readChunks(input: RdbInput, layout: Layout): Generator<FilterChunk, void> {
-  yield { iterator: 1, data: encodeLayout(layout) };
-  let iterator = 1;
+function* readChunks(input: RdbInput, layout: Layout): Generator<ValueChunk, void> {
+  yield { iterator: HEADER_ITERATOR, data: encodeLayout(layout) };
+  let offset = 0;
   for (let tag = input.count(); tag !== MODULE_TAG.end; tag = input.count()) {
     if (tag === MODULE_TAG.unsigned) input.count();
     else if (tag === MODULE_TAG.double) input.source.skip(8);
-    else {
-      for (const data of input.stringParts(ZEROS.length)) {
-        iterator += data.length;
-        if (!equalBytes(data, ZEROS.subarray(0, data.length))) yield { iterator, data };
-      }
-    }
+    else offset = yield* readArray(input, offset);
   }
 }
 
-/**
- * Writes a filter after its module id, in encoding 4. The chunks may come in several parts. Both methods
- * throw `RdbError`, and yield often enough that the caller can flush `writer`.
- */
-export class FilterWriter {
-  #layout: Layout | undefined;
-  /** The current subfilter, and the number of bytes that were written for all subfilters. */
-  #index = 0;
-  #offset = 0;
-
-  *write(writer: ByteWriter, chunks: Iterable<FilterChunk>): Resumable {
-    for (const chunk of chunks) {
-      if (this.#layout === undefined) this.#begin(writer, layoutIn(chunk));
-      else {
-        const from = startOf(chunk);
-        const fits = ({ start, bytes }: Subfilter) => from >= start && chunk.iterator - 1 <= start + bytes;
-        if (from < this.#offset || chunk.data.length === 0 || !this.#layout.subfilters.some(fits))
-          malformed("a chunk of a Bloom filter has an invalid position");
-        yield* this.#fill(writer, from);
-        this.#append(writer, chunk.data);
-      }
-      yield;
-    }
-  }
-
-  *end(writer: ByteWriter): Resumable {
-    yield* this.#fill(writer, bytesOf(this.#layout ?? malformed(BAD_LAYOUT)));
-    writer.u8(MODULE_TAG.end);
-  }
-
-  #begin(writer: ByteWriter, layout: Layout): void {
-    const { options, expansion, subfilters } = layout;
-    this.#layout = layout;
-    writeUnsigned(writer, totalOf(layout, "items"), subfilters.length, options, expansion);
-    writeParameters(writer, subfilters[0]!);
-  }
-
-  /** Writes zeros up to the offset `end`. */
-  *#fill(writer: ByteWriter, end: number): Resumable {
-    while (this.#offset < end) {
-      const { start, bytes } = this.#layout!.subfilters[this.#index]!;
-      yield this.#append(writer, ZEROS.subarray(0, Math.min(end, start + bytes) - this.#offset));
-    }
-  }
-
-  /** Writes bytes of the current subfilter. After its last byte, the next subfilter begins. */
-  #append(writer: ByteWriter, data: Uint8Array): void {
-    const { subfilters } = this.#layout!;
-    const { start, bytes, items } = subfilters[this.#index]!;
-    writer.append(data);
-    this.#offset += data.length;
-    if (this.#offset < start + bytes) return;
-    writeUnsigned(writer, items);
-    if (++this.#index < subfilters.length) writeParameters(writer, subfilters[this.#index]!);
-  }
+function itemsOf(header: Uint8Array): ArrayItems {
+  const layout = layoutIn(header);
+  const { options, expansion, subfilters } = layout;
+  const writeItems = (writer: ByteWriter, index: number): void => {
+    if (index === 0) writeUnsigned(writer, totalOf(layout, "items"), subfilters.length, options, expansion);
+    else writeUnsigned(writer, subfilters[index - 1]!.items);
+    const subfilter = subfilters[index];
+    if (subfilter === undefined) return;
+    writeUnsigned(writer, subfilter.capacity);
+    writeDouble(writer, subfilter.errorRate);
+    writeUnsigned(writer, subfilter.hashes);
+    writeDouble(writer, subfilter.bitsPerItem);
+    writeUnsigned(writer, 8 * subfilter.bytes, subfilter.power);
+  };
+  return { sections: subfilters, writeItems };
 }
 
-/** Writes the items that precede the bits of a subfilter, and the length of their string. */
-function writeParameters(writer: ByteWriter, subfilter: Subfilter): void {
-  writeUnsigned(writer, subfilter.capacity);
-  writeDouble(writer, subfilter.errorRate);
-  writeUnsigned(writer, subfilter.hashes);
-  writeDouble(writer, subfilter.bitsPerItem);
-  writeUnsigned(writer, 8 * subfilter.bytes, subfilter.power);
-  writer.u8(MODULE_TAG.string);
-  writeUint64(writer, BigInt(subfilter.bytes));
+function storedChunksOf(filter: BloomFilter): StoredChunks {
+  return storedArray(filter, filter.layout.subfilters, encodeLayout(filter.layout));
 }
 
-function writeUnsigned(writer: ByteWriter, ...values: readonly number[]): void {
-  for (const value of values) {
-    writer.u8(MODULE_TAG.unsigned);
-    writeUint64(writer, BigInt(value));
-  }
-}
-
-function writeDouble(writer: ByteWriter, value: number): void {
-  const bytes = Buffer.alloc(8);
-  bytes.writeDoubleLE(value);
-  writer.u8(MODULE_TAG.double);
-  writer.append(bytes);
-}
-
-/**
- * Throws `CommandError` if the filter has more than `bytesMax` bytes, including the zeros that are not
- * stored.
- */
-export function loadFilter(transaction: Transaction, key: Uint8Array, bytesMax: number): RdbFilter {
-  const filter = BloomFilter.open(transaction, key)!;
-  const bytes = bytesOf(filter.layout);
-  if (bytes > bytesMax) {
-    throw new CommandError(
-      `ERR the Bloom filter has ${bytes} bytes, at most ${bytesMax} can be serialized; use BF.SCANDUMP`,
-    );
-  }
-  return { type: "bloom", elements: storedChunks(filter) };
-}
-
-function* storedChunks(filter: BloomFilter): Generator<FilterChunk, void> {
-  yield { iterator: 1, data: encodeLayout(filter.layout) };
-  for (let chunk = filter.readChunk(0); chunk !== undefined; chunk = filter.readChunk(chunk.end))
-    yield { iterator: chunk.end + 1, data: chunk.data };
-}
-
-/** Reads all of a result of `readFilter`, and returns a filter that is not saved yet. */
-export function buildFilter(
-  transaction: Transaction,
-  key: Uint8Array,
-  value: RdbFilter,
-  deadline: number,
-): BloomFilter {
-  const chunks = Iterator.from(value.elements);
-  const filter = BloomFilter.create(transaction, key, layoutIn(chunks.next().value!), deadline);
-  for (const chunk of chunks) filter.writeChunk(startOf(chunk), chunk.data);
-  return filter;
-}
-
-function layoutIn({ iterator, data }: FilterChunk): Layout {
-  return (iterator === 1 ? decodeLayout(data) : undefined) ?? malformed(BAD_LAYOUT);
-}
-
-function startOf({ iterator, data }: FilterChunk): number {
-  return iterator - 1 - data.length;
+function layoutIn(header: Uint8Array): Layout {
+  return decodeLayout(header) ?? malformed(BAD_LAYOUT);
 }

@@ -4,7 +4,7 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import type { ByteSource } from "./byte-source.ts";
 import { readModuleId } from "./module-codec.ts";
 import { RdbInput } from "./primitives.ts";
-import { RDB_TYPE, RdbError, type RdbField, type RdbValue, TYPE_NAMES } from "./value.ts";
+import { isChunked, RDB_TYPE, RdbError, type RdbField, type RdbValue, TYPE_NAMES } from "./value.ts";
 import { readValue } from "./value-reader.ts";
 import { skipValue } from "./value-skipper.ts";
 
@@ -44,8 +44,8 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
   if (longest <= VALUE_BYTES_MAX && !DOUBTFUL_TYPES.has(type)) return found;
   try {
     const value = openValue(found);
-    // A filter comes in small chunks, whatever its size.
-    const size = value.type === "bloom" ? 0 : largestElement(value);
+    // Chunks are small, whatever the size of their value.
+    const size = isChunked(value) ? 0 : largestElement(value);
     const bytesMax = LARGE_TYPES.has(value.type) ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
     return size > bytesMax ? tooLarge("an element", size, bytesMax) : found;
   } catch (error) {

@@ -3,24 +3,27 @@
  * bits for the name of its type, and ten bits for its encoding. Tagged items follow, and 0 ends them.
  */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
-import { KEY_TYPE_ROWS, type ModuleType } from "../../../protocol/key-types.ts";
+import { isChunkedType, KEY_TYPE_ROWS, keyTypeNamed, type ModuleType } from "../../../protocol/key-types.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
 import { JsonError } from "../../data/json/text.ts";
 import type { Work } from "../../data/work-meter.ts";
+import { CHUNK_CODECS } from "./chunk-codecs.ts";
 import { textOfCbor } from "./document-cbor.ts";
-import { readFilter } from "./filter-codec.ts";
+import { expectEncoding } from "./module-items.ts";
 import { type RdbInput, writeString, writeUint64 } from "./primitives.ts";
-import { MODULE_TAG, type RdbDocument, RdbError, type RdbFilter } from "./value.ts";
+import { MODULE_TAG, type RdbChunks, type RdbDocument, RdbError } from "./value.ts";
 
 const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 /** Encoding 3 of a document is its text, which Redis and Valkey both read. */
-const WRITTEN_ENCODINGS: Readonly<Record<ModuleType, number>> = { json: 3, bloom: 4 };
+const DOCUMENT_ENCODING = 3;
 
 /** Both this function and the iteration of the elements throw `RdbError`. */
-export function readModuleValue(input: RdbInput): RdbDocument | RdbFilter {
+export function readModuleValue(input: RdbInput): RdbDocument | RdbChunks {
   const { name, encoding } = readModuleId(input);
-  if (name === KEY_TYPE_ROWS.json.redisName) return readDocument(input, encoding);
-  if (name === KEY_TYPE_ROWS.bloom.redisName) return readFilter(input, encoding);
+  const type = keyTypeNamed(name);
+  if (type === "json") return readDocument(input, encoding);
+  if (type !== undefined && isChunkedType(type))
+    return { type, elements: CHUNK_CODECS[type].readRdb(input, encoding) };
   throw new RdbError("unsupported", `the value has the module type ${name}, which is not supported`);
 }
 
@@ -37,7 +40,8 @@ export function writeModuleId(writer: ByteWriter, type: ModuleType): void {
   let id = 0n;
   for (const character of KEY_TYPE_ROWS[type].redisName)
     id = (id << 6n) | BigInt(NAME_CHARACTERS.indexOf(character));
-  writeUint64(writer, (id << 10n) | BigInt(WRITTEN_ENCODINGS[type]));
+  const encoding = type === "json" ? DOCUMENT_ENCODING : CHUNK_CODECS[type].encoding;
+  writeUint64(writer, (id << 10n) | BigInt(encoding));
 }
 
 /** Writes what follows the module id. */
@@ -64,11 +68,7 @@ export function uncheckedDocument(textOf: () => Uint8Array, work?: Work): RdbDoc
 
 /** Encodings 2 and 3 hold text, and encoding 4 holds CBOR. */
 function readDocument(input: RdbInput, encoding: number): RdbDocument {
-  if (encoding < 2 || encoding > 4)
-    throw new RdbError(
-      "unsupported",
-      `the JSON document has the encoding ${encoding}, which is not supported`,
-    );
+  expectEncoding("JSON document", encoding, 2, 4);
   const bytes = input.tagged(MODULE_TAG.string).string();
   // Encoding 2 may also name the document's place in a search index, with two strings.
   if (encoding === 2 && input.tagged(MODULE_TAG.unsigned).count() > 0)

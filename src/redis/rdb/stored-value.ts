@@ -1,5 +1,6 @@
 /** Converts between the value of a key and `RdbValue`. */
 
+import { isChunkedType } from "../../../protocol/key-types.ts";
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
@@ -17,7 +18,7 @@ import type { Cursor } from "../../data/tree/cursor.ts";
 import type { Item } from "../../data/tree/fields.ts";
 import { CommandError } from "../errors.ts";
 import { BuildLimit, checked } from "./build-limit.ts";
-import { buildFilter, loadFilter } from "./filter-codec.ts";
+import { buildChunks, loadChunks } from "./chunk-codecs.ts";
 import { fillStream, loadStream } from "./stored-stream.ts";
 import { malformed, type RdbField, type RdbHash, type RdbValue, withLeaves } from "./value.ts";
 
@@ -48,7 +49,7 @@ export function loadValue(
     return { type, bytes: entry.value };
   }
   if (type === "json") return { type, elements: [openDocument(transaction, key)!.root.text] };
-  if (type === "bloom") return loadFilter(transaction, key, bytesMax);
+  if (isChunkedType(type)) return loadChunks(transaction, key, type, bytesMax);
   const collection = Collection.open(transaction, key, type)!;
   const { tree } = collection;
   if (collection.bytes > bytesMax) {
@@ -124,8 +125,8 @@ export function buildValue(
       const [text] = value.elements;
       return { save: (event) => writeDocument(transaction, key, text!, deadline, event) };
     }
-    case "bloom":
-      return buildFilter(transaction, key, value, deadline);
+    default:
+      return buildChunks(transaction, key, value, deadline);
   }
 }
 

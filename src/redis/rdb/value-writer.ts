@@ -8,9 +8,10 @@ import { entrySink } from "../../data/sorted-set.ts";
 import { encodeFields, streamSink } from "../../data/stream/entry.ts";
 import { MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import type { ByteSink } from "../../data/tree/fields.ts";
-import { assert, unreachable } from "../../lib/assert.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Resumable } from "../command.ts";
-import { FilterWriter } from "./filter-codec.ts";
+import type { RdbChunkWriter } from "./chunk-codec.ts";
+import { CHUNK_CODECS } from "./chunk-codecs.ts";
 import { writeDocumentItems, writeModuleId } from "./module-codec.ts";
 import { writeCount, writeDouble, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { halvesOf, NodeWriter } from "./stream-node.ts";
@@ -60,7 +61,7 @@ export class CollectionWriter {
   count = 0;
   readonly hasCount: boolean;
   readonly #hasDeadlines: boolean;
-  #filter: FilterWriter | undefined;
+  #chunks: RdbChunkWriter | undefined;
   #nodes: NodeWriter | undefined;
   #strings = 0;
 
@@ -120,18 +121,16 @@ export class CollectionWriter {
         writeModuleId(writer, part.type);
         for (const text of part.elements) yield writeDocumentItems(writer, text);
         return;
-      case "bloom":
-        if (this.#filter === undefined) writeModuleId(writer, part.type);
-        this.#filter ??= new FilterWriter();
-        return yield* this.#filter.write(writer, part.elements);
       default:
-        unreachable(part, "cannot write a value as RDB");
+        if (this.#chunks === undefined) writeModuleId(writer, part.type);
+        this.#chunks ??= CHUNK_CODECS[part.type].rdbWriter();
+        return yield* this.#chunks.write(writer, part.elements);
     }
   }
 
   /** Writes what follows the elements. */
   *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Resumable {
-    if (this.#filter !== undefined) yield* this.#filter.end(writer);
+    if (this.#chunks !== undefined) yield* this.#chunks.end(writer);
     if (lastPart.type !== "stream") return;
     const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
     writeCount(writer, this.#nodes!.entries);

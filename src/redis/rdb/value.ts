@@ -1,4 +1,5 @@
 /** A value on its way from or to RDB, Redis' format for snapshot files and DUMP. */
+import { type ChunkedType, isChunkedType, type KeyType } from "../../../protocol/key-types.ts";
 import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
@@ -15,7 +16,7 @@ export type RdbValue =
   | { readonly type: "zset"; readonly elements: Elements<ScoredMember> }
   | RdbStream
   | RdbDocument
-  | RdbFilter;
+  | RdbChunks;
 
 export interface Elements<Element> extends Iterable<Element> {
   /**
@@ -31,20 +32,34 @@ export interface RdbDocument {
   readonly elements: Iterable<Uint8Array>;
 }
 
-/**
- * A Bloom filter, as the replies of BF.SCANDUMP. The first chunk is the header. The others hold the bits in
- * ascending order, and chunks that have only zeros may be missing.
- */
-export interface RdbFilter {
-  readonly type: "bloom";
-  readonly elements: Iterable<FilterChunk>;
+/** A value as the replies of SCANDUMP: its header, and then its chunks in ascending order. */
+export interface RdbChunks {
+  readonly type: ChunkedType;
+  readonly elements: Iterable<ValueChunk>;
 }
 
-/** The arguments of BF.LOADCHUNK. */
-export interface FilterChunk {
-  /** 1 for the header. Otherwise 1 plus the offset of the chunk's end within the bytes of all subfilters. */
+export interface ValueChunk {
+  /**
+   * `HEADER_ITERATOR`, or a higher position whose meaning depends on the type. In an array of bytes, it is 1
+   * plus the offset of the chunk's end, and chunks that have only zeros may be missing.
+   */
   readonly iterator: number;
   readonly data: Uint8Array;
+}
+
+export const HEADER_ITERATOR = 1;
+export const NO_HEADER = "the value has no header";
+export const BAD_POSITION = "a chunk has an invalid position";
+
+/** Throws `RdbError` unless the chunk is a header. */
+export function headerIn(chunk: ValueChunk | undefined): Uint8Array {
+  return chunk?.iterator === HEADER_ITERATOR ? chunk.data : malformed(NO_HEADER);
+}
+
+export function isChunked<Value extends { readonly type: KeyType }>(
+  value: Value,
+): value is Extract<Value, { readonly type: ChunkedType }> {
+  return isChunkedType(value.type);
 }
 
 export interface RdbHash {

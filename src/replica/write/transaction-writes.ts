@@ -1,7 +1,14 @@
+import { LAST_TYPE_OF_LEVEL_9 } from "../../../protocol/key-types.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
-import { keyspaceFull, readOnlyCopy, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import {
+  keyspaceFull,
+  readOnlyCopy,
+  TransactionAborted,
+  transactionTooLarge,
+  typeNeedsUpgrade,
+} from "../../data/errors.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
@@ -107,7 +114,9 @@ export class TransactionWrites {
     if (this.#attempt !== undefined) overlay.updateIndex();
     if (holdsReceipts(mutation.keyspace)) return;
     if (this.#isReadOnlyCopy && !this.#isImportStep) throw readOnlyCopy();
-    const { limits } = this.#policy;
+    const { limits, hasLevel10 } = this.#policy;
+    const type = mutation.kind === "put" && mutation.isCollection ? mutation.value[0]! : 0;
+    if (type > LAST_TYPE_OF_LEVEL_9 && hasLevel10?.() === false) throw typeNeedsUpgrade();
     const { step } = this.sizes;
     step.mutations += loggedBytesOf(mutation);
     // Overwritten mutations do not count toward the size limit, so `#compact` removes them. Wait until twice

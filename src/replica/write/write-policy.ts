@@ -22,6 +22,8 @@ export interface WritePolicy {
    * damaged.
    */
   readonly isReadOnlyCopy?: (() => boolean) | undefined;
+  /** If it returns `false`, the creation of a key whose type a node of 0.9.0 lacks throws. */
+  readonly hasLevel10?: (() => boolean) | undefined;
 }
 
 /** For writes that were checked when they were admitted. */

@@ -2,6 +2,7 @@
  * Checks one collection as a replica stores it. It decodes the pages by itself, so that it shares no mistake
  * with the tree.
  */
+import { isChunkedType } from "../../../protocol/key-types.ts";
 import { decodeHeader, headerBytesOf } from "../../../src/data/collection-header.ts";
 
 /** Bytes as Latin-1 text, which compares as the bytes do. */
@@ -24,7 +25,8 @@ export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number,
     JSON.parse(Buffer.from(metadata.subarray(headerBytesOf(metadata))).toString());
     return;
   }
-  const isSorted = ["zset", "stream", "bloom"].includes(type) || (type !== "list" && state[0] === 1);
+  const isSorted =
+    ["zset", "stream"].includes(type) || isChunkedType(type) || (type !== "list" && state[0] === 1);
   const walk = new TreeWalk(pages, isSorted);
   const root = Buffer.from(metadata.subarray(headerBytesOf(metadata)));
   const items = walk.itemsBelow(root);

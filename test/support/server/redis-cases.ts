@@ -3,6 +3,7 @@
  * one is installed; `OWN_CASES` cover what only Flotilla has. Each list starts with an empty store, and its
  * cases build on each other.
  */
+import { MODULE_SAMPLES } from "../../generated/module-samples.ts";
 import { JSON_CASES } from "./json-cases.ts";
 import { SCRIPT_CASES } from "./redis-script-cases.ts";
 import { STRING_CASES } from "./redis-string-cases.ts";
@@ -439,21 +440,7 @@ export const REDIS_CASES: readonly TextCase[] = [
 export const OWN_CASES: readonly TextCase[] = [
   ["sentinel sentinels any", "*0\r\n"],
   ...JSON_CASES,
-  ["bf.reserve seen 0.001 2 nonscaling", "+OK\r\n"],
-  ["bf.add seen a", ":1\r\n"],
-  ["bf.madd seen a b c d", "*3\r\n:0\r\n:1\r\n-ERR non scaling filter is full\r\n"],
-  ["bf.insert seen nocreate items b", "*1\r\n:0\r\n"],
-  ["bf.exists seen a", ":1\r\n"],
-  ["bf.mexists seen b c", "*2\r\n:1\r\n:0\r\n"],
-  ["bf.card seen", ":2\r\n"],
-  ["bf.info seen size", "*1\r\n:104\r\n"],
-  [
-    "bf.debug seen",
-    "*2\r\n$6\r\nsize:2\r\n$68\r\nbytes:8 bits:64 hashes:10 hashwidth:64 capacity:2 size:2 ratio:0.001\r\n",
-  ],
-  ["bf.loadchunk seen 9 12345678", "+OK\r\n"],
-  ["bf.scandump seen 1", "*2\r\n:9\r\n$8\r\n12345678\r\n"],
-  ["del seen", ":1\r\n"],
+  ...Object.values(MODULE_SAMPLES).flatMap(({ cases }) => cases),
   ["module list x", arity("module|list")],
   ["hsetex fields pxat 4102444800001 fields 2 a 1 b 2", ":1\r\n"],
   ["hexpiretime fields fields 2 a c", "*2\r\n:4102444801\r\n:-2\r\n"],

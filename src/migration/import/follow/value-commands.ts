@@ -2,14 +2,15 @@
 import { compareIds, formatId, MIN_ID, type StreamId } from "../../../data/stream/id.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
-import type {
-  RdbEntry,
-  RdbGroup,
-  RdbHash,
-  RdbPending,
-  RdbStream,
-  RdbStreamState,
-  RdbValue,
+import {
+  isChunked,
+  type RdbEntry,
+  type RdbGroup,
+  type RdbHash,
+  type RdbPending,
+  type RdbStream,
+  type RdbStreamState,
+  type RdbValue,
 } from "../../../redis/rdb/value.ts";
 import type { RdbVersion } from "../../../redis/rdb/value-writer.ts";
 import { additionOf, loadingCommands, unpack } from "../../values.ts";
@@ -36,7 +37,7 @@ export function* commandsOfValue(
     return;
   }
   if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream, version);
-  else if (value.type === "json" || value.type === "bloom") yield* loadingCommands(key, value);
+  else if (value.type === "json" || isChunked(value)) yield* loadingCommands(key, value);
   else {
     const { command, items } = additionOf(value);
     yield* inPieces(wordsOf(command, key), items, (words) => words);

@@ -2,7 +2,12 @@
  * Reads a key with the commands of its type. That is the way if a server refuses DUMP, as Kvrocks does for
  * streams and documents, or if the payload has an unknown encoding, as those of HIMPORT in Redis 8.10 do.
  */
-import { type KeyType, keyTypeNamed } from "../../../../protocol/key-types.ts";
+import {
+  type ChunkedType,
+  isChunkedType,
+  type KeyType,
+  keyTypeNamed,
+} from "../../../../protocol/key-types.ts";
 import { adjacentId, formatId, MIN_ID, parseId, type StreamId } from "../../../data/stream/id.ts";
 import type { Clock } from "../../../env/env.ts";
 import { nameOfBytes, utf8 } from "../../../lib/bytes.ts";
@@ -42,7 +47,7 @@ export async function readByType(
     const name = textOf(caller.link, await reader.run("TYPE", key));
     if (name === "none") return undefined;
     const type = keyTypeNamed(name);
-    if (type === undefined || type === "bloom")
+    if (type === undefined || isChunkedType(type))
       return new Refusal(`cannot read a key of the type ${shorten(name)}: ${problem}`);
     return await reader.read(type);
   } catch (error) {
@@ -77,7 +82,7 @@ class KeyReader {
     return accepted(this.#link, name, reply);
   }
 
-  async read(type: Exclude<KeyType, "bloom">): Promise<TypedValue | undefined> {
+  async read(type: Exclude<KeyType, ChunkedType>): Promise<TypedValue | undefined> {
     if (type === "string" || type === "json") {
       const reply = await this.run(type === "json" ? "JSON.GET" : "GET", this.#key);
       if (reply === null) return undefined;

@@ -197,7 +197,7 @@ test("a filter for a billion items takes the space of its items, also in BF.SCAN
   await client.call("BF.MADD", "f", ...items);
   expect(await send("BF.INFO f SIZE")).toBe("*1\r\n:1378469280");
   expect(Number((await send("MEMORY USAGE f")).slice(1))).toBeLessThan(50_000);
-  expect(await send("DUMP f")).toEndWith("use BF.SCANDUMP");
+  expect(await send("DUMP f")).toEndWith("use SCANDUMP");
   const chunks = await chunksOf("f");
   expect(chunks.reduce((sum, [, data]) => sum + data.length, 0)).toBeLessThan(100_000);
   await client.pipeline(chunks.map(([iterator, data]) => ["BF.LOADCHUNK", "copy", `${iterator}`, data]));

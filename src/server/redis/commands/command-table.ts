@@ -4,6 +4,7 @@ import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
 import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
 import { INCREX } from "../../../redis/commands/bounded-increment.ts";
+import { CHUNK_COMMANDS } from "../../../redis/commands/chunks.ts";
 import { COLLECTION_COMMANDS } from "../../../redis/commands/collection-commands.ts";
 import { CONDITIONAL_DELETE_COMMANDS } from "../../../redis/commands/conditional-deletes.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
@@ -46,7 +47,11 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands("hyperloglog", ["hyperloglog"], HYPERLOGLOG_COMMANDS),
   ...defineCommands("generic", [], COLLECTION_COMMANDS),
   ...defineCommands("generic", ["keyspace"], [...KEY_COMMANDS, ...OBJECT_COMMANDS, ...SCAN_COMMANDS]),
-  ...defineCommands("generic", ["keyspace"], [...COPY_COMMANDS, ...DUMP_COMMANDS, ...EXPIRY_COMMANDS]),
+  ...defineCommands(
+    "generic",
+    ["keyspace"],
+    [...COPY_COMMANDS, ...DUMP_COMMANDS, ...CHUNK_COMMANDS, ...EXPIRY_COMMANDS],
+  ),
   ...defineCommands("connection", ["connection"], CONNECTION_COMMANDS),
   ...defineCommands("transactions", ["transaction"], TRANSACTION_COMMANDS),
   ...defineCommands("scripting", ["scripting"], [...EVAL_COMMANDS, ...SCRIPT_COMMANDS, FUNCTION_COMMAND]),
