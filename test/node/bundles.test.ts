@@ -325,7 +325,10 @@ test("the keys that a bundle reads or overwrites stay locked until its finish", 
   });
   await cluster.client.call("MGET", A, B, C, D);
   locked.length = 0;
-  await cluster.client.pipeline(parse(`MULTI; GET ${A}; SET ${B} 1; EXEC; MGET ${A} ${B}`));
+  // After a cut, the coordinator would lock the keys itself.
+  using fetches = spyOn(Participant.prototype, "lock");
+  await cluster.client.pipeline(parse(`MULTI; GET ${A}; SET ${B} 1; EXEC`));
+  expect(fetches).not.toHaveBeenCalled();
   expect(new Set(locked)).toEqual(new Set([A, B]));
 });
 
@@ -357,6 +360,21 @@ test("keys with one deadline expire together, although it passes between their l
   lateMs = (shard, nowMs) => (shard === 2 ? nowMs + 10 : nowMs);
   const replies = await client.pipeline(parse(`MULTI; GET ${A}; GET ${B}; SET ${C} 1; EXEC`));
   expect(replies.at(-1)).toBe("*3\r\n$-1\r\n$-1\r\n+OK");
+});
+
+test("in a repeated round, all groups judge a deadline by the batch's time", async () => {
+  await using cluster = await start();
+  const { client } = cluster;
+  await client.pipeline(parse(`MULTI; SET ${A} 1 PX 60000; SET ${B} 1 PX 60000; EXEC`));
+  // The second round has the time of B's first lock. The time of its second lock is past the deadline.
+  const { lockAndRun } = Participant.prototype;
+  using runs = spyOn(Participant.prototype, "lockAndRun");
+  runs.mockImplementation(function (this: Participant, request, entry, mayMiss) {
+    const timeMs = request.nowMs + (request.shard === 1 ? 40_000 : 0);
+    return lockAndRun.call(this, request, { ...entry, timeMs }, mayMiss);
+  });
+  const replies = await client.pipeline(parse(`MULTI; GET ${A}; GET ${B}; SET ${C} 1; EXEC`));
+  expect(replies.at(-1)).toBe(`*3\r\n${bulk("1")}\r\n${bulk("1")}\r\n+OK`);
 });
 
 test("a group responds only once it has applied its locks", async () => {
@@ -445,10 +463,12 @@ test("a transaction with IMPORTMARK, whose key only names a shard, keeps all its
 
 test("a group cuts a piece that writes a key which it has not named", async () => {
   await using cluster = await start();
-  const { declaredKeys } = RedisRunner.prototype;
-  using declared = spyOn(RedisRunner.prototype, "declaredKeys");
-  declared.mockImplementationOnce(() => []);
-  declared.mockImplementation(declaredKeys);
+  const { lockAndRun } = Participant.prototype;
+  using runs = spyOn(Participant.prototype, "lockAndRun");
+  runs.mockImplementation(function (this: Participant, ...args) {
+    using _ = spyOn(RedisRunner.prototype, "declaredKeys").mockReturnValue([]);
+    return lockAndRun.apply(this, args);
+  });
   expect(await cluster.client.call("MSET", A, "1", B, "1")).toBe("+OK");
   expect(await cluster.client.call("EXISTS", A, B)).toBe(":2");
 });

@@ -21,7 +21,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "unused-group-keeps-its-locks": "releases the locks of the groups that no other bundle uses",
     "piece-edits-the-leaders-copy": "does not edit the leader's copy of a value",
     "piece-copies-pages-between-shards": "a piece logs the pages that it moves between two shards",
-    "piece-uses-its-groups-time": "keys with one deadline expire together",
+    "piece-uses-its-groups-time": "all groups judge a deadline by the batch's time",
     "bundle-ignores-a-deadline-between-its-locks": "keys with one deadline expire together",
     "commit-takes-the-lowest-revision": "collections that bundles create one after the other",
     "piece-writes-an-unlocked-key": "a group cuts a piece that writes a key which it has not named",
