@@ -25,6 +25,25 @@ interface KeyTypeRow {
   readonly infoCommand?: string;
 }
 
+function chunked(
+  number: number,
+  redisName: string,
+  noun: KeyTypeRow["noun"],
+  infoCommand: string,
+): KeyTypeRow & { readonly infoCommand: string } {
+  const unit = ["byte", "bytes"] as const;
+  return {
+    number,
+    redisName,
+    encoding: "raw",
+    lengthCommand: undefined,
+    unit,
+    survivesEmpty: true,
+    noun,
+    infoCommand,
+  };
+}
+
 export const KEY_TYPE_ROWS = {
   string: {
     number: 0,
@@ -89,16 +108,11 @@ export const KEY_TYPE_ROWS = {
     survivesEmpty: true,
     noun: ["JSON document", "JSON documents"],
   },
-  bloom: {
-    number: 7,
-    redisName: "MBbloom--",
-    encoding: "raw",
-    lengthCommand: "BF.CARD",
-    unit: ["item", "items"],
-    survivesEmpty: true,
-    noun: ["Bloom filter", "Bloom filters"],
-    infoCommand: "BF.INFO",
-  },
+  bloom: chunked(7, "MBbloom--", ["Bloom filter", "Bloom filters"], "BF.INFO"),
+  cuckoo: chunked(8, "MBbloomCF", ["cuckoo filter", "cuckoo filters"], "CF.INFO"),
+  cms: chunked(9, "CMSk-TYPE", ["count-min sketch", "count-min sketches"], "CMS.INFO"),
+  topk: chunked(10, "TopK-TYPE", ["Top-K list", "Top-K lists"], "TOPK.INFO"),
+  tdigest: chunked(11, "TDIS-TYPE", ["t-digest", "t-digests"], "TDIGEST.INFO"),
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;

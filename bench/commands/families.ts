@@ -19,7 +19,7 @@ export const UNTIMED: Readonly<Record<string, string>> = {
   "quit monitor": "The connection serves no further command.",
   "cluster|replicas cluster|slaves": "It needs the id of a node, and returns a part of CLUSTER NODES.",
   "ft.cursor": "It needs the id from an earlier reply, and returns rows that FT.AGGREGATE has computed.",
-  "bf.loadchunk loadchunk":
+  "bf.loadchunk cf.loadchunk loadchunk":
     "It needs the chunks from earlier replies. RESTORE of a filter does the same work.",
   importmark: "Only the importer sends it, once for each run.",
 };

@@ -1,5 +1,6 @@
 /**
- * JSON documents, Bloom filters and search. Redis has them only as modules, so each has its own yardstick.
+ * JSON documents, filters, sketches and search. Redis has them only as modules, so each has its own
+ * yardstick.
  */
 import type { Family } from "./redis-groups.ts";
 
@@ -71,6 +72,73 @@ export const MODULE_FAMILIES: readonly Family[] = [
       BF.ADD <a> <n> -> 0
       BF.SCANDUMP|SCANDUMP <a> 1
       RESTORE restored 0 <dump> REPLACE`,
+  },
+  {
+    name: "cuckoo filter",
+    sizes: [[10_000], [1_000_000], [10_000_000]],
+    beside: "BF.ADD tiny <n>",
+    fill: `
+      CF.RESERVE <a> <size>
+      CF.INSERT <a> ITEMS 1000+[<m>]`,
+    pipelined: `
+      CF.INFO|CF.DEBUG <a>
+      CF.ADD|CF.ADDNX <a> <n>; (CF.DEL <a> <n>)
+      (CF.ADD <a> <n>); CF.DEL <a> <n>
+      CF.EXISTS|CF.COUNT <a> <m>
+      CF.INSERT|CF.INSERTNX <to> ITEMS 20+[<n>:<i>]; (DEL <to>)
+      CF.MEXISTS <a> 20+[<m>]
+      CF.RESERVE <to> <size>; (DEL <to>)`,
+    single: `
+      CF.COMPACT <a>
+      CF.SCANDUMP <a> 1`,
+  },
+  {
+    name: "count-min sketch",
+    sizes: [[2000], [20_000], [2_000_000]],
+    beside: "BF.ADD tiny <n>",
+    fill: `
+      CMS.INITBYDIM <a> <size> 5
+      CMS.INITBYDIM <b> <size> 5
+      CMS.INCRBY <a> 1000+[<m> 1]`,
+    pipelined: `
+      CMS.INFO <a>
+      CMS.INCRBY <a> <m> 1
+      CMS.QUERY <a> <m>
+      CMS.INITBYDIM <to> <size> 5; (DEL <to>)
+      CMS.INITBYPROB <to> 0.001 0.01; (DEL <to>)`,
+    single: `
+      CMS.MERGE <b> 1 <a>`,
+  },
+  {
+    name: "Top-K list",
+    sizes: [[10], [100], [1000]],
+    beside: "BF.ADD tiny <n>",
+    fill: `
+      TOPK.RESERVE <a> <size> 2000 5 0.9
+      TOPK.ADD <a> 1000+[<m>]`,
+    pipelined: `
+      TOPK.INFO|TOPK.LIST <a>
+      TOPK.ADD|TOPK.QUERY|TOPK.COUNT <a> <m>
+      TOPK.INCRBY <a> <m> 100
+      TOPK.RESERVE <to> <size>; (DEL <to>)`,
+  },
+  {
+    name: "t-digest",
+    sizes: [[100], [1000]],
+    beside: "BF.ADD tiny <n>",
+    fill: `
+      TDIGEST.CREATE <a> COMPRESSION <size>
+      TDIGEST.CREATE <b>
+      TDIGEST.ADD <a> 1000+[<i>]`,
+    pipelined: `
+      TDIGEST.INFO|TDIGEST.MIN|TDIGEST.MAX <a>
+      TDIGEST.QUANTILE|TDIGEST.CDF|TDIGEST.RANK|TDIGEST.REVRANK <a> 0.5
+      TDIGEST.BYRANK|TDIGEST.BYREVRANK <a> 100
+      TDIGEST.TRIMMED_MEAN <a> 0.1 0.9
+      TDIGEST.ADD <a> <n>
+      TDIGEST.MERGE <to> 1 <a> OVERRIDE
+      TDIGEST.RESET <b>
+      TDIGEST.CREATE new; (DEL new)`,
   },
   {
     name: "search",

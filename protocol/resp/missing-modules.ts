@@ -1,9 +1,5 @@
 /** The parts of Redis' modules that Flotilla lacks, and their commands. */
 const MISSING: Readonly<Record<string, RegExp>> = {
-  "cuckoo filters": /^CF\./i,
-  "count-min sketches": /^CMS\./i,
-  "Top-K": /^TOPK\./i,
-  "t-digest": /^TDIGEST\./i,
   "time series": /^TS\./i,
   "vector sets": /^V(ADD|CARD|DIM|EMB|[GS]ETATTR|INFO|ISMEMBER|LINKS|RANDMEMBER|RANGE|REM|SIM)$/i,
 };

@@ -67,21 +67,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     advice:
       "Flotilla cannot load modules. To add your own commands, write Lua functions for `FUNCTION LOAD`.",
   },
-  "Cuckoo filters (CF.*)": {
-    names: named("CF.", "ADD ADDNX COUNT DEL EXISTS INFO INSERT INSERTNX LOADCHUNK MEXISTS RESERVE SCANDUMP"),
-    advice: "Use a Bloom filter, or a set if you must delete items.",
-  },
-  "Sketches (CMS.*, TOPK.*, TDIGEST.*)": {
-    names: [
-      ...named("CMS.", "INCRBY INFO INITBYDIM INITBYPROB MERGE QUERY"),
-      ...named("TOPK.", "ADD COUNT INCRBY INFO LIST QUERY RESERVE"),
-      ...named(
-        "TDIGEST.",
-        "ADD BYRANK BYREVRANK CDF CREATE INFO MAX MERGE MIN QUANTILE RANK RESET REVRANK TRIMMED_MEAN",
-      ),
-    ],
-    advice: "Use a sorted set, which gives exact counts and ranks.",
-  },
   "Time series (TS.*)": {
     names: named(
       "TS.",

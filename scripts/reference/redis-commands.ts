@@ -5,6 +5,8 @@ import type { Command } from "../../src/server/redis/commands/server-command.ts"
 import { anchor, blocks, code, list, table, text } from "./markdown.ts";
 import { MISSING_COMMANDS } from "./missing-commands.ts";
 
+const SKETCHES = "[Sketches](sketches.md) describes their accuracy, their size and their limits.";
+
 /** The heading of each `group` of the command table, and what holds for all its commands. */
 const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: string]>> = {
   generic: ["Keys and expiry"],
@@ -37,6 +39,10 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
     "Bloom filters",
     "[Bloom filters](bloom-filters.md) describes their size, their limits, and how to copy one.",
   ],
+  cuckoo: ["Cuckoo filters", SKETCHES],
+  cms: ["Count-min sketches", SKETCHES],
+  topk: ["Top-K lists", SKETCHES],
+  tdigest: ["T-digests", SKETCHES],
   search: ["Search", "[Search](../search.md) describes indexes, queries and their limits."],
   transactions: ["Transactions", "See also [transactions](../scripts.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../scripts.md#scripts) in the manual."],

@@ -111,11 +111,30 @@ const EVENTS = {
   keymiss: { type: "any", class: "m" },
   new: { type: "any", class: "n" },
 
-  // Redis publishes no event for a Bloom filter. A watch needs these names to learn the type of the key.
+  // Redis publishes no event for filters and sketches. A watch needs these names to learn the type of the
+  // key.
   "bf.add": { type: "bloom", class: undefined },
   "bf.loadchunk": { type: "bloom", class: undefined },
   "bloom.loadchunk": { type: "bloom", class: undefined },
   "bf.reserve": { type: "bloom", class: undefined },
+  "cf.reserve": { type: "cuckoo", class: undefined },
+  "cf.add": { type: "cuckoo", class: undefined },
+  "cf.del": { type: "cuckoo", class: undefined },
+  "cf.compact": { type: "cuckoo", class: undefined },
+  "cf.loadchunk": { type: "cuckoo", class: undefined },
+  "cuckoo.loadchunk": { type: "cuckoo", class: undefined },
+  "cms.init": { type: "cms", class: undefined },
+  "cms.incrby": { type: "cms", class: undefined },
+  "cms.merge": { type: "cms", class: undefined },
+  "cms.loadchunk": { type: "cms", class: undefined },
+  "topk.reserve": { type: "topk", class: undefined },
+  "topk.add": { type: "topk", class: undefined },
+  "topk.loadchunk": { type: "topk", class: undefined },
+  "tdigest.create": { type: "tdigest", class: undefined },
+  "tdigest.add": { type: "tdigest", class: undefined },
+  "tdigest.merge": { type: "tdigest", class: undefined },
+  "tdigest.reset": { type: "tdigest", class: undefined },
+  "tdigest.loadchunk": { type: "tdigest", class: undefined },
   /** Precedes a `json.del` that deletes its key only because the document has become empty. */
   "json.emptied": { type: "json", class: undefined },
 

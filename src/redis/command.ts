@@ -201,6 +201,10 @@ export const CATEGORIES = [
   "scripting",
   "json",
   "bloom",
+  "cuckoo",
+  "cms",
+  "topk",
+  "tdigest",
   "search",
 ] as const;
 export type CommandCategory = (typeof CATEGORIES)[number];

@@ -17,6 +17,7 @@ import { type Client, connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { stagingName } from "../../src/migration/import/staging-key.ts";
+import { byModuleType } from "../generated/module-samples.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
@@ -95,7 +96,7 @@ async function stateOf(client: Client, prefix: string): Promise<Record<string, u
         return Object.entries(info).filter(([name]) => !name.startsWith("radix-tree"));
       },
       json: () => read("JSON.GET"),
-      bloom: () => client.commandBytes(["DUMP", key]),
+      ...byModuleType(() => () => client.commandBytes(["DUMP", key])),
     }[entry.type ?? "string"];
     state[key] = [entry.type, await read("PEXPIRETIME"), await content()];
   }

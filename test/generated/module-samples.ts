@@ -1,6 +1,7 @@
 /** What the generated tests need to know about each type that travels in chunks. */
 import type { ChunkedType } from "../../protocol/key-types.ts";
 import type { ModuleSample } from "./module-sample.ts";
+import { COUNT_MIN_SAMPLE, CUCKOO_SAMPLE, T_DIGEST_SAMPLE, TOP_K_SAMPLE } from "./sketch-samples.ts";
 
 /** A command belongs to a type if its group has the type's name. */
 export const MODULE_SAMPLES: Readonly<Record<ChunkedType, ModuleSample>> = {
@@ -43,6 +44,10 @@ export const MODULE_SAMPLES: Readonly<Record<ChunkedType, ModuleSample>> = {
       ["del seen", ":1\r\n"],
     ],
   },
+  cuckoo: CUCKOO_SAMPLE,
+  cms: COUNT_MIN_SAMPLE,
+  topk: TOP_K_SAMPLE,
+  tdigest: T_DIGEST_SAMPLE,
 };
 
 /** An object with the result of `select` for each type. */

@@ -35,13 +35,13 @@ const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^(flushall|flushdb|swapdb|sflush|flushslot|trimslots|replicaof|slaveof)$/, ALL_KEYS],
   [/^x(ack|ackdel|delex|nack|claim|autoclaim|readgroup)$/, "stream"],
   [/^bf\.(add|madd|insert|reserve|loadchunk)$/, "MBbloom--"],
+  [/^cf\.(add|addnx|insert|insertnx|reserve|loadchunk|del|compact)$/, "MBbloomCF"],
+  [/^cms\.(init|incrby|merge)/, "CMSk-TYPE"],
+  [/^topk\.(reserve|add|incrby)$/, "TopK-TYPE"],
+  [/^tdigest\.(create|merge|add|reset)$/, "TDIS-TYPE"],
   // Flotilla lacks these types. The scan finds their keys, so that the mirror can name them.
-  [/^cf\.(add|addnx|insert|insertnx|reserve|loadchunk)$/, "MBbloomCF"],
   [/^vadd$/, "vectorset"],
   [/^ts\.create$/, "TSDB-TYPE"],
-  [/^cms\.init/, "CMSk-TYPE"],
-  [/^topk\.reserve$/, "TopK-TYPE"],
-  [/^tdigest\.(create|merge)$/, "TDIS-TYPE"],
 ];
 /** The mirror reads the functions and the definitions of indexes again by itself. */
 const OF_DEFINITIONS = /^(function\b|_?ft\._?(create|alter|drop|alias))/;

@@ -10,7 +10,6 @@ import {
   OPTION,
   totalOf,
 } from "../../data/bloom/layout.ts";
-import { DataError } from "../../data/errors.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { formatNumber } from "../../lib/format-number.ts";
 import { type Arguments, optionName, parseCount, parseDouble } from "../arguments.ts";
@@ -19,7 +18,9 @@ import type { Environment } from "../environment.ts";
 import { CommandError, wrongArity } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
+import { NOT_FOUND } from "./chunks.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
+import { CREATING, fail, IN_BATCHES, ignoringWrongType, READING, WRITING } from "./module-parts.ts";
 
 const CAPACITY_MAX = 2 ** 30;
 const EXPANSION_MAX = 32_768;
@@ -30,22 +31,16 @@ const FILTER_OVERHEAD_BYTES = 32;
 const SUBFILTER_OVERHEAD_BYTES = 64;
 
 const BAD_DATA = "ERR received bad data";
-const NOT_FOUND = "ERR not found";
 const ADD_ERRORS: Partial<Record<AddResult, string>> = {
   full: "ERR non scaling filter is full",
   cannotGrow: "ERR problem inserting into filter",
 };
 
-const READING = { flags: ["readonly", "fast"], keys: [keyAt(1, "RO", "access")] } as const;
-const WRITING = { flags: ["write", "denyoom"], keys: [keyAt(1, "RW", "insert")] } as const;
-const IN_BATCHES = "Add the items in batches of 1000";
-
 const ROWS: readonly CollectionRow[] = [
   {
     name: "bf.reserve",
     arity: -4,
-    ...WRITING,
-    flags: [...WRITING.flags, "fast"],
+    ...CREATING,
     summary: "Creates an empty Bloom filter with an error rate and a capacity.",
     differences: [
       "The filter takes space only as items are added, so a size limit may refuse a later `BF.ADD`.",
@@ -195,14 +190,8 @@ function openExisting(transaction: Transaction, key: Uint8Array): BloomFilter {
   return filter;
 }
 
-/** As in Redis, BF.EXISTS and BF.MEXISTS treat a key of another type as missing. */
 function openAnyType(transaction: Transaction, key: Uint8Array): BloomFilter | undefined {
-  try {
-    return BloomFilter.open(transaction, key);
-  } catch (error) {
-    if (error instanceof DataError && error.response.error === "WRONG_TYPE") return undefined;
-    throw error;
-  }
+  return ignoringWrongType(() => BloomFilter.open(transaction, key));
 }
 
 interface Insertion {
@@ -353,8 +342,4 @@ function loadChunk(transaction: Transaction, args: Arguments, reply: Reply): voi
   }
   filter.save("bf.loadchunk");
   reply.simple("OK");
-}
-
-function fail(error: string): never {
-  throw new CommandError(error);
 }

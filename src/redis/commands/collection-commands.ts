@@ -1,5 +1,7 @@
 import type { CommandRow } from "../command.ts";
 import { BLOOM_COMMANDS } from "./bloom-filters.ts";
+import { COUNT_MIN_COMMANDS } from "./count-min.ts";
+import { CUCKOO_COMMANDS } from "./cuckoo-filters.ts";
 import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
 import { GEO_COMMANDS } from "./geo.ts";
 import { GEO_SEARCH_COMMANDS } from "./geo-searches.ts";
@@ -25,9 +27,15 @@ import { STREAM_PENDING_COMMANDS } from "./stream-pending.ts";
 import { STREAM_READ_COMMANDS } from "./stream-reads.ts";
 import { STREAM_RELEASE_COMMANDS } from "./stream-release.ts";
 import { STREAM_COMMANDS } from "./streams.ts";
+import { T_DIGEST_COMMANDS } from "./t-digests.ts";
+import { TOP_K_COMMANDS } from "./top-k.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...BLOOM_COMMANDS,
+  ...CUCKOO_COMMANDS,
+  ...COUNT_MIN_COMMANDS,
+  ...TOP_K_COMMANDS,
+  ...T_DIGEST_COMMANDS,
   ...HASH_COMMANDS,
   ...FIELD_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,

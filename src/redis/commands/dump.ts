@@ -34,7 +34,7 @@ const RESTORE: CommandRow = {
   summary: "Creates a key from what DUMP returned.",
   differences: [
     "The command reads the payloads of Redis 6.2 to 8.8 and of Valkey 9, except those of arrays and" +
-      " of module types other than JSON documents and Bloom filters.",
+      " of module types that Flotilla lacks.",
     "A payload may be as long as a [value](../limits.md#sizes). It may expand to that size or 12 MiB, and to 250,000 elements. " +
       "The `DUMP` of a string of the maximum size is a few bytes too long.",
     "The node serves no other request during the command, so move a large collection in parts.",

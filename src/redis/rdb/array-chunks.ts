@@ -110,9 +110,27 @@ export function endOf(sections: readonly Section[]): number {
 /** Throws unless the chunk lies within one section, and not before `offsetMin`. */
 function offsetOf({ iterator, data }: ValueChunk, sections: readonly Section[], offsetMin: number): number {
   const from = iterator - 1 - data.length;
-  const fits = ({ start, bytes }: Section): boolean => from >= start && iterator - 1 <= start + bytes;
-  if (from < offsetMin || data.length === 0 || !sections.some(fits)) malformed(BAD_POSITION);
-  return from;
+  return from >= offsetMin && isInSection(sections, from, data.length) ? from : malformed(BAD_POSITION);
+}
+
+/** Whether a range is not empty, and lies within one section. */
+export function isInSection(sections: readonly Section[], from: number, length: number): boolean {
+  return length > 0 && sections.some(({ start, bytes }) => from >= start && from + length <= start + bytes);
+}
+
+/** Reads the rest of a value. `readItems` reads what precedes the string of a section. */
+export function* readSections(
+  input: RdbInput,
+  header: Uint8Array,
+  sections: readonly Section[],
+  readItems?: (section: Section) => void,
+): Generator<ValueChunk, void> {
+  yield { iterator: HEADER_ITERATOR, data: header };
+  for (const section of sections) {
+    readItems?.(section);
+    yield* readSection(input, section);
+  }
+  input.tagged(MODULE_TAG.end);
 }
 
 /** Reads the tagged string of a section. */

@@ -3,11 +3,19 @@ import { type ChunkedType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts"
 import type { Transaction } from "../../data/transaction.ts";
 import { CommandError } from "../errors.ts";
 import type { ChunkCodec, StoredChunks } from "./chunk-codec.ts";
+import { COUNT_MIN_CODEC } from "./count-min-codec.ts";
+import { CUCKOO_CODEC } from "./cuckoo-codec.ts";
 import { FILTER_CODEC } from "./filter-codec.ts";
+import { T_DIGEST_CODEC } from "./t-digest-codec.ts";
+import { TOP_K_CODEC } from "./top-k-codec.ts";
 import { HEADER_ITERATOR, headerIn, type RdbChunks, type ValueChunk } from "./value.ts";
 
 export const CHUNK_CODECS: Readonly<Record<ChunkedType, ChunkCodec>> = {
   bloom: FILTER_CODEC,
+  cuckoo: CUCKOO_CODEC,
+  cms: COUNT_MIN_CODEC,
+  topk: TOP_K_CODEC,
+  tdigest: T_DIGEST_CODEC,
 };
 
 /** Throws `CommandError` if the value has more than `bytesMax` bytes in RDB. */

@@ -37,3 +37,8 @@ export function expectEncoding(noun: string, encoding: number, first: number, la
   if (encoding < first || encoding > last)
     throw new RdbError("unsupported", `the ${noun} has the encoding ${encoding}, which is not supported`);
 }
+
+/** Redis has higher limits, so such a value is no sign of a damaged file. */
+export function unsupportedParameters(noun: string): never {
+  throw new RdbError("unsupported", `the parameters of the ${noun} are invalid, or exceed the limits`);
+}

@@ -4,6 +4,9 @@ import type { Trial } from "../../data/command-runner.ts";
 import { DataError } from "../../data/errors.ts";
 import { openHash } from "../../data/hash.ts";
 import { openSet } from "../../data/set.ts";
+import { CountMin } from "../../data/sketches/count-min.ts";
+import { CuckooFilter } from "../../data/sketches/cuckoo.ts";
+import { TopK } from "../../data/sketches/top-k.ts";
 import { openSortedSet } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, parseDouble } from "../arguments.ts";
@@ -15,6 +18,13 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
  * disk. The next run of the step fetches the pages of further elements.
  */
 const MISSES_MAX = 1000;
+
+/** By the group of their commands. */
+const SKETCHES = new Map<string | undefined, typeof CountMin | typeof CuckooFilter | typeof TopK>([
+  ["cms", CountMin],
+  ["cuckoo", CuckooFilter],
+  ["topk", TopK],
+]);
 
 interface Run {
   readonly transaction: Transaction;
@@ -33,9 +43,9 @@ export function prefetchElements(step: Step, commands: CommandFinder, run: Run):
   for (const args of isMultiBlock(step) ? step.commands : [step]) {
     const command = commandOf(commands, args);
     const [first, width] = command?.row.elements?.(args) ?? [args.length, 1];
-    // The command itself fetches the page of a single element. But an item of a Bloom filter has several
+    // The command itself fetches the page of a single element. But an item of a filter or sketch has several
     // pages.
-    const fewest = command?.row.group === "bloom" ? 1 : 2;
+    const fewest = command?.row.group === "bloom" || SKETCHES.has(command?.row.group) ? 1 : 2;
     if (first + fewest * width > args.length || missesOf(run) >= MISSES_MAX) continue;
     const lookUp = attempt(() => open(run.transaction, command!, args[1]!));
     if (lookUp === undefined) continue;
@@ -68,6 +78,13 @@ function open(transaction: Transaction, { row, isWrite }: Command, key: Uint8Arr
   if (row.group === "bloom") {
     const filter = BloomFilter.open(transaction, key);
     return filter && (([item]) => filter.prefetch(item!, isWrite, attempt));
+  }
+  if (SKETCHES.has(row.group)) {
+    const sketch = SKETCHES.get(row.group)!.open(transaction, key);
+    if (sketch === undefined) return undefined;
+    return ([item]) => {
+      for (const offset of sketch.offsetsOf(item!)) attempt(() => sketch.bits.has(8 * offset));
+    };
   }
   const set = openSortedSet(transaction, key);
   if (set === undefined) return undefined;

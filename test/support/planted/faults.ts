@@ -118,7 +118,7 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "an unknown type in the file",
     copies: ["export and import of JSON Lines"],
-    plant: (scene) => changeFile(scene, (text) => text.replace('"type":"set"', '"type":"cuckoo"')),
+    plant: (scene) => changeFile(scene, (text) => text.replace('"type":"set"', '"type":"graph"')),
   },
   {
     name: "a lost notification",

@@ -42,6 +42,7 @@ const ARGUMENT_WEIGHT = 64;
 const PAYLOAD_WEIGHT = 8;
 /** What an item of a Bloom filter counts in addition, because it changes a page for each of its bits. */
 const FILTER_ITEM_WEIGHT = 512;
+const ADDS_ITEMS = /^(BF|CF|CMS|TOPK)\.(M?ADD|INSERT|INCRBY)/;
 
 export function weightOf({ name, args }: Pick<Write, "name" | "args">): number {
   let weight = FILTER_ITEM_WEIGHT * filterItemsOf({ name, args });
@@ -49,9 +50,9 @@ export function weightOf({ name, args }: Pick<Write, "name" | "args">): number {
   return name === "RESTORE" ? PAYLOAD_WEIGHT * weight : weight;
 }
 
-/** How many items a write adds to a Bloom filter. The options of BF.INSERT count too. */
+/** How many items a write adds to a filter or sketch. Options and increments count too. */
 export function filterItemsOf({ name, args }: Pick<Write, "name" | "args">): number {
-  return name === "BF.ADD" || name === "BF.MADD" || name === "BF.INSERT" ? args.length - 2 : 0;
+  return ADDS_ITEMS.test(name) ? args.length - 2 : 0;
 }
 
 export function weightOfUnit({ writes }: Unit): number {

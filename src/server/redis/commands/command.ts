@@ -91,7 +91,7 @@ function listNames(reply: Reply, args: Arguments, table: readonly Command[], { w
   const names = withSubcommands(table)
     .filter(({ name, categories, row }) => {
       if (filter === "PATTERN") return globMatches(wanted, utf8(name), work);
-      if (filter === "MODULE") return row.group === module?.group;
+      if (filter === "MODULE") return module?.groups.includes(row.group);
       return filter === undefined || categories.some((one) => one === category);
     })
     .map(({ name }) => name);

@@ -23,8 +23,8 @@ test("a command of a missing module is unknown, and its error names the module",
     "-ERR unknown command 'ts.get', with args beginning with: 'index' '*' " +
       "(Flotilla does not have the Redis module for time series)",
   );
-  expect(await client.call("EVAL", "return redis.pcall('TOPK.ADD', 'k', 'a')", "0")).toBe(
-    "-ERR Unknown Redis command called from script (Flotilla does not have the Redis module for Top-K)",
+  expect(await client.call("EVAL", "return redis.pcall('TS.ADD', 'k', 'a')", "0")).toBe(
+    "-ERR Unknown Redis command called from script (Flotilla does not have the Redis module for time series)",
   );
   expect(await client.call("VERIFY")).toBe("-ERR unknown command 'VERIFY', with args beginning with: ");
 });
@@ -56,11 +56,12 @@ test.each([
 
 test.each([
   ["ReJSON", "json", "json.set"],
-  ["bf", "bloom", "bf.add"],
+  ["bf", "bloom cuckoo cms topk tdigest", "bf.add"],
   ["search", "search", "ft.search"],
-])("the module %s has the commands of the category %s", async (module, category, command) => {
+])("the module %s has the commands of the categories %s", async (module, categories, command) => {
   using client = await RespClient.connect((await start()).port);
   const names = await client.call("COMMAND", "LIST", "FILTERBY", "MODULE", module);
   expect(names).toContain(command);
-  expect(await client.call("ACL", "CAT", category)).toBe(names);
+  const lists = await client.pipeline(categories.split(" ").map((category) => ["ACL", "CAT", category]));
+  expect(lists.map((list) => list.replace(/^\*\d+/, "")).join("")).toBe(names.replace(/^\*\d+/, ""));
 });

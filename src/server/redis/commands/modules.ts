@@ -6,14 +6,14 @@ import type { Reply } from "../../../redis/reply.ts";
 
 interface Module {
   readonly name: string;
-  /** The `group` of the module's commands. */
-  readonly group: string;
+  /** The `group` of each of the module's commands is one of these. */
+  readonly groups: readonly string[];
 }
 
 export const MODULES: readonly Module[] = [
-  { name: "ReJSON", group: "json" },
-  { name: "bf", group: "bloom" },
-  { name: "search", group: "search" },
+  { name: "ReJSON", groups: ["json"] },
+  { name: "bf", groups: ["bloom", "cuckoo", "cms", "topk", "tdigest"] },
+  { name: "search", groups: ["search"] },
 ];
 /** 8.8.0, in the notation of modules. */
 export const MODULE_VERSION = 80_800;

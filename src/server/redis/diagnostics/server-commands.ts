@@ -91,9 +91,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         flags: ["admin", "noscript"],
         tips: ["nondeterministic_output_order"],
         summary: "Returns the modules of Redis whose commands are built in: ReJSON, bf and search.",
-        differences: [
-          "Of the module `bf`, Flotilla has only the Bloom filters. The `path` of each module is empty.",
-        ],
+        differences: ["The `path` of each module is empty."],
         answer: (_server, _args, reply) => writeModules(reply),
       },
     ],
