@@ -290,10 +290,21 @@ export const COLLECTION_FAMILIES: readonly Family[] = [
       (${NEW_ENTRY}; ${DELIVERY}); XACK <a> group <n>-1; (XDEL <a> <n>-1)
       (${NEW_ENTRY}; ${DELIVERY}); XACKDEL <a> group IDS 1 <n>-1
       (${NEW_ENTRY}; ${DELIVERY}); XNACK <a> group FAIL IDS 1 <n>-1; (XACKDEL <a> group IDS 1 <n>-1)
+      XREADGROUP GROUP group c2 CLAIM 0 COUNT 10 STREAMS <a> >
       XCLAIM <a> group c0 0 <i>-1
       XAUTOCLAIM <a> group c1 0 <i> COUNT 10
       XGROUP CREATE <a> <to> 0; XGROUP SETID <a> <to> $; XGROUP DESTROY <a> <to>
       XGROUP CREATECONSUMER <a> group <to>; XGROUP DELCONSUMER <a> group <to>`,
     single: `(${NEW_ENTRY}); ${DELIVERY}; (XACKDEL <a> group IDS 1 <n>-1)`,
+  },
+  {
+    name: "idempotent producers",
+    sizes: TWO_SIZES,
+    fill: "XADD <a> <i>-1 field <m>",
+    pipelined: `
+      XIDMPRECORD <a> producer <n> <i>-1
+      XCFGSET <a> IDMP-DURATION 200; XCFGSET <a> IDMP-DURATION 100
+      XADD <b> MAXLEN <size> IDMP producer <n> * field value
+      XADD <b> MAXLEN <size> IDMPAUTO producer * field <n>`,
   },
 ];

@@ -94,6 +94,8 @@ export interface Blocked {
    * stream's last id) by the actual id, so that the retry finds the entries that were added meanwhile.
    */
   readonly args: Arguments;
+  /** The command must be repeated after this time at the latest. It needs feature level 10. */
+  readonly retryMs?: number | undefined;
 }
 
 /** Marks a reply as one part of a long reply, which the sender fetches with several queries. */
@@ -261,10 +263,11 @@ export function encodeResult(
     writer.arrayHeader(0);
     writer.uint(restMs);
   } else if (blocked !== undefined) {
-    writer.arrayHeader(3);
+    writer.arrayHeader(blocked.retryMs === undefined ? 3 : 4);
     writer.uint(blocked.order);
     writer.uint(blocked.timeoutMs);
     writeList(writer, blocked.args);
+    if (blocked.retryMs !== undefined) writer.uint(blocked.retryMs);
   } else if (part !== undefined) {
     writer.arrayHeader(2);
     writer.bool(part.isFirst);
@@ -304,11 +307,8 @@ export function decodeResult(bytes: Uint8Array): CallResult {
     };
   }
   if (items === 2) return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };
-  return {
-    replies,
-    messages,
-    blocked: { order: reader.uint(), timeoutMs: reader.uint(), args: readList(reader) },
-  };
+  const blocked = { order: reader.uint(), timeoutMs: reader.uint(), args: readList(reader) };
+  return { replies, messages, blocked: items === 3 ? blocked : { ...blocked, retryMs: reader.uint() } };
 }
 
 function readPieces(reader: CborReader): Piece[] {

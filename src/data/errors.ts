@@ -72,9 +72,10 @@ export function transactionTooLarge(
   );
 }
 
-export function typeNeedsUpgrade(): TransactionAborted {
+/** `subject`: what a node of the previous release lacks. */
+export function needsUpgrade(subject: string): TransactionAborted {
   return new TransactionAborted(
     "BAD_REQUEST",
-    `this data type needs Flotilla ${LEVEL_10.since} on all nodes; nothing was changed`,
+    `${subject} needs Flotilla ${LEVEL_10.since} on all nodes; nothing was changed`,
   );
 }

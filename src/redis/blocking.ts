@@ -16,6 +16,8 @@ export interface Wait {
   readonly keys: readonly Uint8Array[];
   /** 0: no limit. */
   readonly timeoutMs: number;
+  /** The command may find something after this time, even if no key is written. */
+  readonly retryMs?: number | undefined;
   /** The command to repeat, if it differs from the original. XREAD replaces `$` with an id. */
   readonly args?: Arguments;
   /** For a command that takes what it finds. */

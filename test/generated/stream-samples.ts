@@ -1,6 +1,8 @@
 /** See `ARGUMENTS` in `command-samples.ts`. */
 export const STREAM_ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   xadd: ["<write> MAXLEN ~ 10 9-0 field 7"],
+  xcfgset: ["<write> IDMP-MAXSIZE 7"],
+  xidmprecord: ["<write> producer message 7-0"],
   xtrim: ["<write> MAXLEN 1"],
   xdel: ["<write> 7-0"],
   xdelex: ["<write> DELREF IDS 1 7-0"],

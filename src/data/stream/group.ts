@@ -2,18 +2,21 @@
  * Consumer groups in the tree of their stream. Groups and consumers have numbers, so that the keys of pending
  * entries are short.
  *
- *     00 name                   number, last delivered id, u56 entries read + 1 (0: unknown)
+ *     00 name                   number, last delivered id, u56 entries read + 1 (0: unknown),
+ *                               and `TimeIndex.nextId` if the group has that index
  *     01 group 00 name          a consumer: number, u56 seen time, u56 active time + 1 (0: never)
  *     01 group 01 id            a pending entry: u56 delivery time, u56 deliveries, the consumer's name
  *     01 group 02 consumer id   nothing: the pending entries of each consumer
+ *     01 group 03 time id       nothing: the pending entries by their u56 delivery time (`time-index.ts`)
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { concatBytes, equalBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { hasValue } from "../tree/fields.ts";
 import { NO_BYTES } from "../tree/page.ts";
-import { ID_BYTES, type StreamId } from "./id.ts";
-import { Section } from "./section.ts";
+import { ID_BYTES, MAX_ID, MIN_ID, type StreamId } from "./id.ts";
+import { Section, type Span } from "./section.ts";
 import type { Stream } from "./stream.ts";
+import { TimeIndex } from "./time-index.ts";
 
 /** Times are wall-clock times. */
 export interface Consumer {
@@ -39,6 +42,8 @@ export const UNKNOWN = -1;
 const GROUPS = Uint8Array.of(0);
 const NUMBER_BYTES = 6;
 const U56 = 7;
+const GROUP_BYTES = NUMBER_BYTES + ID_BYTES + U56;
+const BY_TIME = 3;
 /** Deleting one pending entry by its id costs about as much as a pass over this many. */
 const PASSED_PER_SEARCH = 32;
 
@@ -51,6 +56,8 @@ export class ConsumerGroup {
   entriesRead: number;
   /** For reading. Keys are ids; pass the values to `decodePending`. */
   readonly pending: Section;
+  /** See `indexByTime`. */
+  byTime: TimeIndex | undefined;
   readonly #number: Uint8Array;
   readonly #consumers: Section;
 
@@ -90,20 +97,19 @@ export class ConsumerGroup {
   static #decode(stream: Stream, name: Uint8Array, record: Uint8Array): ConsumerGroup {
     const end = NUMBER_BYTES + ID_BYTES;
     const lastId = record.slice(NUMBER_BYTES, end);
-    return new ConsumerGroup(
-      stream,
-      name,
-      record.slice(0, NUMBER_BYTES),
-      lastId,
-      readUint(record, end, U56) - 1,
-    );
+    const read = readUint(record, end, U56) - 1;
+    const group = new ConsumerGroup(stream, name, record.slice(0, NUMBER_BYTES), lastId, read);
+    if (record.length > GROUP_BYTES)
+      group.byTime = new TimeIndex(group.#section(BY_TIME), record.slice(GROUP_BYTES));
+    return group;
   }
 
   save(): void {
-    const record = new Uint8Array(NUMBER_BYTES + ID_BYTES + U56);
+    const record = new Uint8Array(GROUP_BYTES + (this.byTime === undefined ? 0 : ID_BYTES));
     record.set(this.#number);
     record.set(this.lastId, NUMBER_BYTES);
     writeUint(record, NUMBER_BYTES + ID_BYTES, U56, this.entriesRead + 1);
+    if (this.byTime !== undefined) record.set(this.byTime.nextId, GROUP_BYTES);
     groupsOf(this.stream).set(this.name, record);
   }
 
@@ -148,6 +154,7 @@ export class ConsumerGroup {
     const { from, to } = owned.all();
     const count = to - from;
     if (count > 0) {
+      this.#unindex(owned, { from, to });
       const span = this.pending.between(owned.keyAt(from), owned.keyAt(to - 1));
       if (count * PASSED_PER_SEARCH >= span.to - span.from)
         tree.removeSpans([span.from, span.to], hasValue(consumer.name, 2 * U56));
@@ -164,6 +171,23 @@ export class ConsumerGroup {
     return this.#section(2, number);
   }
 
+  /**
+   * Creates `byTime` if necessary, which needs feature level 10. Adds up to `countMax` of the pending entries
+   * that it lacks, and returns their number.
+   */
+  indexByTime(countMax: number): number {
+    this.byTime ??= new TimeIndex(this.#section(BY_TIME), MIN_ID);
+    const { pending, byTime, stream } = this;
+    const { from, to } = pending.between(byTime.nextId, MAX_ID);
+    const count = Math.min(to - from, countMax);
+    // The index follows `pending` in the tree, so these ranks stay valid.
+    for (let rank = from; rank < from + count; rank++)
+      byTime.add(pending.keyAt(rank), decodePending(stream.tree.valueAt(rank)).deliveredMs);
+    byTime.nextId = from + count < to ? pending.keyAt(from + count) : MAX_ID;
+    this.save();
+    return count;
+  }
+
   findPending(id: StreamId): Pending | undefined {
     const record = this.pending.get(id);
     return record && decodePending(record);
@@ -171,11 +195,13 @@ export class ConsumerGroup {
 
   /** Makes an entry pending for `consumer`, also if it is pending for another one. */
   assign(id: StreamId, consumer: Consumer, deliveredMs: number, deliveries: number): void {
-    const owner = this.findPending(id)?.owner;
-    if (owner === undefined || !equalBytes(owner, consumer.name)) {
-      if (owner !== undefined) this.#disown(id, owner);
+    const old = this.findPending(id);
+    if (old === undefined || !equalBytes(old.owner, consumer.name)) {
+      if (old !== undefined) this.#disown(id, old.owner);
       this.pendingOf(consumer).set(id, NO_BYTES);
     }
+    if (old !== undefined) this.byTime?.delete(id, old.deliveredMs);
+    this.byTime?.add(id, deliveredMs);
     const numbers = new Uint8Array(2 * U56);
     const count = Math.min(deliveries, Number.MAX_SAFE_INTEGER);
     writeUint(numbers, writeUint(numbers, 0, U56, deliveredMs), U56, count);
@@ -184,9 +210,11 @@ export class ConsumerGroup {
 
   /** Returns whether the entry was pending. */
   acknowledge(id: StreamId): boolean {
-    const owner = this.findPending(id)?.owner;
-    if (owner !== undefined) this.#disown(id, owner);
-    return owner !== undefined && this.pending.delete(id);
+    const old = this.findPending(id);
+    if (old === undefined) return false;
+    this.#disown(id, old.owner);
+    this.byTime?.delete(id, old.deliveredMs);
+    return this.pending.delete(id);
   }
 
   /** Acknowledges the pending entries from `first` to `last`, except those whose ids are in `kept`. */
@@ -202,8 +230,27 @@ export class ConsumerGroup {
       for (const id of ids) if (!kept.has(nameOfBytes(id))) this.acknowledge(id);
       return;
     }
+    this.#unindex(pending, span);
     for (const section of [pending, ...this.consumers().map((consumer) => this.pendingOf(consumer))])
       section.deleteBetween(first, last, kept);
+  }
+
+  /**
+   * Removes the pending entries whose ids are in a span from `byTime`. If they are a large share of all, it
+   * costs less to drop the index, and to build it again when it is needed.
+   */
+  #unindex(ids: Section, { from, to }: Span): void {
+    if (this.byTime === undefined) return;
+    if ((to - from) * PASSED_PER_SEARCH >= this.pending.size) {
+      this.#section(BY_TIME).clear();
+      this.byTime = undefined;
+      this.save();
+      return;
+    }
+    for (let rank = from; rank < to; rank++) {
+      const id = ids.keyAt(rank);
+      this.byTime.delete(id, this.findPending(id)!.deliveredMs);
+    }
   }
 
   #disown(id: StreamId, owner: Uint8Array): void {

@@ -3,6 +3,7 @@
  *
  *     00 ...   consumer groups (`group.ts`)
  *     01 ...   their consumers and pending entries
+ *     02 ...   the records of idempotent producers (`producers.ts`)
  *     FF id    the fields of an entry (`entry.ts`)
  *
  *     state = last id, greatest deleted id, u56 entries added, u48 length, u48 next number

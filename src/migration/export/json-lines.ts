@@ -95,13 +95,15 @@ async function writeCollection(
     for await (const chunk of chunksOf(item.value)) {
       const { type, isLast } = chunk;
       if (!isLast) start ??= lines.flush();
-      const stream = type === "stream" && isLast ? stateAsJson(chunk.state()) : undefined;
+      const state = type === "stream" && isLast ? chunk.state() : undefined;
+      const stream = state && stateAsJson(state);
       if (type === "json") lines.addWithValue({ ...head, type }, fromUtf8(chunk.elements[0]!));
       else
         lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
       if (type === "hash" && chunk.hasDeadlines) version = EXPORT_VERSIONS.withFieldDeadlines;
       if (isModuleType(type)) version = EXPORT_VERSIONS.withModuleTypes;
-      if (KEY_TYPE_ROWS[type].number > LAST_TYPE_OF_LEVEL_9) version = EXPORT_VERSIONS.withTypesOfLevel10;
+      if (KEY_TYPE_ROWS[type].number > LAST_TYPE_OF_LEVEL_9 || state?.idempotence !== undefined)
+        version = EXPORT_VERSIONS.withTypesOfLevel10;
       if (!isLast) await checkpoint();
     }
     return version;
@@ -139,7 +141,7 @@ function elementsAsJson(chunk: Exclude<Chunk, { type: "json" }>): unknown[] {
   }
 }
 
-function stateAsJson({ lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState): unknown {
+function stateAsJson({ lastId, maxDeletedId, entriesAdded, groups, idempotence }: RdbStreamState): unknown {
   return {
     lastId: formatId(lastId),
     maxDeletedId: formatId(maxDeletedId),
@@ -159,6 +161,13 @@ function stateAsJson({ lastId, maxDeletedId, entriesAdded, groups }: RdbStreamSt
         })),
       })),
     })),
+    idempotence: idempotence && {
+      ...idempotence,
+      producers: idempotence.producers.map(({ name, records }) => ({
+        name: bytesAsJson(name),
+        records: records.map((record) => ({ name: bytesAsJson(record.name), id: formatId(record.id) })),
+      })),
+    },
   };
 }
 

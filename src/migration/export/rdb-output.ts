@@ -1,7 +1,7 @@
 /**
  * Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later
  * and Valkey load. If a field of a hash has a deadline, the file gets version 12 of Redis 7.4 when it is
- * finished.
+ * finished. Idempotent producers of a stream give it version 13 of Redis 8.6.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
@@ -15,7 +15,12 @@ import { OPCODE } from "../../redis/rdb/file-header.ts";
 import { checksumOfFile } from "../../redis/rdb/file-source.ts";
 import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
-import { CollectionWriter, typeByteOf, versionFor } from "../../redis/rdb/value-writer.ts";
+import {
+  CollectionWriter,
+  typeByteOf,
+  VERSION_WITH_PRODUCERS,
+  versionFor,
+} from "../../redis/rdb/value-writer.ts";
 import { type Collection, type KeyItem, type KeyspaceItem, type LibraryItem, Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import type { ExportedKey, Output } from "./output.ts";
@@ -76,7 +81,9 @@ export class RdbOutput implements Output {
       const header = utf8(headerOf(this.#version));
       this.#file.write(header, 0, header.length, 0);
       this.#job.warn(
-        "the file has hash fields that expire, so it needs Redis 7.4 or later; Valkey cannot load it",
+        this.#version === VERSION_WITH_PRODUCERS
+          ? "the file has streams with idempotent producers, so it needs Redis 8.6 or later; Valkey cannot load it"
+          : "the file has hash fields that expire, so it needs Redis 7.4 or later; Valkey cannot load it",
       );
     }
     progress.begin("computing the checksum", "bytes", this.#flushedBytes);
@@ -97,20 +104,23 @@ export class RdbOutput implements Output {
     writeCount(this.#buffer, isDatabase(keyspace) ? Number(keyspace) : 0);
   }
 
-  #beginKey({ key, expiresAtMs }: KeyItem, type: number): void {
+  /** Returns the position of the type. */
+  #beginKey({ key, expiresAtMs }: KeyItem, type: number): number {
     if (expiresAtMs !== undefined) {
       this.#buffer.u8(OPCODE.deadlineMs);
       writeLittleEndian(this.#buffer, expiresAtMs, 8);
     }
+    const position = this.#position();
     this.#buffer.u8(type);
     writeString(this.#buffer, key);
+    return position;
   }
 
   async #writeCollection(item: KeyItem, value: Collection): Promise<void> {
     const start = this.#position();
     const type = typeByteOf(value, VERSION);
     const collection = new CollectionWriter(type);
-    this.#beginKey(item, type);
+    const typePosition = this.#beginKey(item, type);
     collection.writeStart(this.#buffer);
     const countPosition = this.#position();
     if (collection.hasCount) writeWideCount(this.#buffer, 0);
@@ -121,7 +131,8 @@ export class RdbOutput implements Output {
       this.#truncate(start);
       throw error;
     }
-    this.#version = versionFor(type, this.#version);
+    this.#version = versionFor(collection.type, this.#version);
+    if (collection.type !== type) this.#overwrite(typePosition, Uint8Array.of(collection.type));
     if (collection.hasDisputedString) {
       this.#job.warn(
         `the stream ${quoteKey(item.key)} has a field or value of 16,378 or 2,097,146 bytes, which Redis 7.0 to 8.6 read, ` +
@@ -131,8 +142,12 @@ export class RdbOutput implements Output {
     if (!collection.hasCount) return;
     const count = new ByteWriter(8);
     writeWideCount(count, collection.count);
-    if (countPosition < this.#flushedBytes) this.#file.write(count.view(), 0, count.length, countPosition);
-    else this.#buffer.view().set(count.view(), countPosition - this.#flushedBytes);
+    this.#overwrite(countPosition, count.view());
+  }
+
+  #overwrite(position: number, bytes: Uint8Array): void {
+    if (position < this.#flushedBytes) this.#file.write(bytes, 0, bytes.length, position);
+    else this.#buffer.view().set(bytes, position - this.#flushedBytes);
   }
 
   /**

@@ -1,7 +1,14 @@
 /** Reads a stream with its consumer groups. */
-import { parseId } from "../../data/stream/id.ts";
+import { compareIds, parseId, type StreamId } from "../../data/stream/id.ts";
+import type { Producer, Settings } from "../../data/stream/producers.ts";
 import { equalBytes, fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
-import type { RdbGroup, RdbPending, RdbStream, RdbStreamState } from "../../redis/rdb/value.ts";
+import type {
+  RdbGroup,
+  RdbIdempotence,
+  RdbPending,
+  RdbStream,
+  RdbStreamState,
+} from "../../redis/rdb/value.ts";
 import type { Collection, Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
@@ -10,6 +17,7 @@ import { type CommandSender, streamEntries } from "../stream-entries.ts";
 /** A map of XINFO. */
 type Info = Map<Uint8Array, unknown>;
 type PendingRow = [id: Uint8Array, owner: Uint8Array, ms: number, deliveries: number];
+type ProducerRow = [name: Uint8Array, records: [message: Uint8Array, id: Uint8Array][]];
 
 /** The error of XINFO for a missing key. */
 export const NO_STREAM = "ERR no such key";
@@ -67,11 +75,13 @@ export async function* streamParts(
     const group = await readGroup(job, client, key, described).catch(ignoring("NOGROUP"));
     if (group !== undefined) groups.push(group);
   }
+  const lastId = parseId(field(info, "last-generated-id"))!;
   const state: RdbStreamState = {
-    lastId: parseId(field(info, "last-generated-id"))!,
+    lastId,
     maxDeletedId: parseId(field(info, "max-deleted-entry-id"))!,
     entriesAdded: Number(field(info, "entries-added")),
     groups,
+    idempotence: await readIdempotence(job, client, key, info, lastId),
   };
   let length = 0;
   for await (const elements of streamEntries(job, client, key, state.lastId, count)) {
@@ -98,6 +108,36 @@ function ignoring(...starts: readonly string[]): (error: unknown) => undefined {
 
 function describe(job: Job, client: CommandSender, key: Uint8Array): Promise<Info> {
   return retrying(job, () => client.commandBytes<Info>(["XINFO", "STREAM", key, "FULL", "COUNT", 1]));
+}
+
+/** The settings in a reply to XINFO STREAM; `undefined`: it has none. */
+export function settingsOf(numberOf: (name: string) => number | undefined): Settings | undefined {
+  const names = ["idmp-duration", "idmp-maxsize", "iids-added", "iids-duplicates"];
+  const [durationSeconds, recordsMax = 0, added = 0, duplicates = 0] = names.map(numberOf);
+  return durationSeconds === undefined ? undefined : { durationSeconds, recordsMax, added, duplicates };
+}
+
+/** Leaves out the records of entries after `lastId`, which would keep a producer from adding them again. */
+async function readIdempotence(
+  job: Job,
+  client: CommandSender,
+  key: Uint8Array,
+  info: Info,
+  lastId: StreamId,
+): Promise<RdbIdempotence | undefined> {
+  const fields = new Map(Array.from(info, ([name, value]) => [fromUtf8(name), value]));
+  const settings = settingsOf((name) => fields.get(name) as number | undefined);
+  if (settings === undefined) return undefined;
+  const producers: Producer[] = [];
+  for (;;) {
+    const command = ["XINFO", "STREAM", key, "PRODUCERS", producers.at(-1)?.name ?? ""];
+    const page = await retrying(job, () => client.commandBytes<ProducerRow[]>(command));
+    if (page.length === 0) return { ...settings, producers };
+    for (const [name, pairs] of page) {
+      const records = pairs.map(([message, id]) => ({ name: message, id: parseId(id)! }));
+      producers.push({ name, records: records.filter(({ id }) => compareIds(id, lastId) <= 0) });
+    }
+  }
 }
 
 async function readGroup(job: Job, client: CommandSender, key: Uint8Array, info: Info): Promise<RdbGroup> {

@@ -7,7 +7,15 @@ import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { parseDouble } from "../../redis/arguments.ts";
 import { fieldDeadlineOf } from "../../redis/rdb/hash-reader.ts";
-import type { RdbConsumer, RdbEntry, RdbField, RdbGroup, RdbStreamState } from "../../redis/rdb/value.ts";
+import { checkedIdempotence } from "../../redis/rdb/stream-reader.ts";
+import type {
+  RdbConsumer,
+  RdbEntry,
+  RdbField,
+  RdbGroup,
+  RdbIdempotence,
+  RdbStreamState,
+} from "../../redis/rdb/value.ts";
 import { type Collection, Refusal } from "../items.ts";
 import { compact, fieldOf, membersOf } from "./json-text.ts";
 
@@ -179,13 +187,27 @@ function entryOf(id: unknown, value: unknown, keeps: Keeps): RdbEntry | undefine
 type Fields = Readonly<Record<string, unknown>>;
 
 function stateOf(value: unknown): RdbStreamState {
-  const { lastId, maxDeletedId, entriesAdded, groups } = fieldsOf(value);
+  const { lastId, maxDeletedId, entriesAdded, groups, idempotence } = fieldsOf(value);
   return {
     lastId: idOf(lastId),
     maxDeletedId: idOf(maxDeletedId),
     entriesAdded: integerOf(entriesAdded),
     groups: listOf(groups).map(groupOf),
+    idempotence: idempotence === undefined ? undefined : idempotenceOf(fieldsOf(idempotence)),
   };
+}
+
+function idempotenceOf(fields: Fields): RdbIdempotence | undefined {
+  return checkedIdempotence({
+    durationSeconds: integerOf(fields.durationSeconds),
+    recordsMax: integerOf(fields.recordsMax),
+    added: integerOf(fields.added),
+    duplicates: integerOf(fields.duplicates),
+    producers: listOf(fields.producers).map(({ name, records }) => ({
+      name: bytesOf(name),
+      records: listOf(records).map((record) => ({ name: bytesOf(record.name), id: idOf(record.id) })),
+    })),
+  });
 }
 
 function groupOf({ name, lastId, entriesRead, consumers }: Fields): RdbGroup {

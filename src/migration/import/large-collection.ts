@@ -3,15 +3,17 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { formatId, MAX_ID, MIN_ID } from "../../data/stream/id.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
-import type { RdbGroup, RdbStreamState } from "../../redis/rdb/value.ts";
+import type { RdbGroup, RdbIdempotence, RdbStreamState } from "../../redis/rdb/value.ts";
 import { type KeyItem, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, settled } from "../retries.ts";
 import { pageLength, streamEntries } from "../stream-entries.ts";
 import type { Chunk } from "../values.ts";
+import { producerCommands } from "./follow/value-commands.ts";
 import { StagingKey } from "./staging-key.ts";
 
 const CLAIMS_IN_FLIGHT = 1000;
+const RECORDS_IN_FLIGHT = 250;
 
 /** Returns `false` if the key exists, and was kept. */
 export async function writeInChunks(
@@ -44,6 +46,7 @@ export async function writeInChunks(
         if (first.length === 0) await first.run(["XADD", first.key, "MAXLEN", 0, "*", "", ""]);
         for (const group of state.groups) await createGroup(first, group);
       }
+      if (state.idempotence !== undefined) await createProducers(staged, state.idempotence);
       const counters = ["ENTRIESADDED", state.entriesAdded, "MAXDELETEDID", formatId(state.maxDeletedId)];
       await staged.run(["XSETID", staged.key, formatId(state.lastId), ...counters]);
     }
@@ -55,7 +58,17 @@ export async function writeInChunks(
   }
 }
 
-export function warnOfWrongLength(job: Job, key: Uint8Array, { wrongLength }: RdbStreamState): void {
+export function warnOfWrongLength(
+  job: Job,
+  key: Uint8Array,
+  { wrongLength, unreadRecords }: RdbStreamState,
+): void {
+  if (unreadRecords)
+    job.omissions.add(
+      "altered",
+      { key },
+      "the records of its idempotent producers can be read only with DUMP",
+    );
   if (wrongLength === undefined) return;
   job.warn(
     `the stream ${quoteKey(key)} has the stored length ${wrongLength}, which is not the number of its entries; all entries are imported, and the length is corrected`,
@@ -96,6 +109,13 @@ async function copyEntries(
     await settled([to.append({ type: "stream", elements, state, bytes: 0, isLast: false }), from.prolong()]);
   }
   if (to.length !== from.length) throw await from.lossOfElements();
+}
+
+async function createProducers(staging: StagingKey, idempotence: RdbIdempotence): Promise<void> {
+  const [settings, ...records] = producerCommands(staging.key, idempotence);
+  await staging.run(settings!);
+  for (let at = 0; at < records.length; at += RECORDS_IN_FLIGHT)
+    await settled(records.slice(at, at + RECORDS_IN_FLIGHT).map((command) => staging.run(command)));
 }
 
 async function createGroup(

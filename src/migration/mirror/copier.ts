@@ -249,7 +249,9 @@ function singleCommandOf(key: Uint8Array, stored: StoredKey | undefined): Words 
   if (payload === undefined || payload.length > RESTORED_BYTES_MAX || !("open" in stored)) return undefined;
   try {
     if (payload[0] === RDB_TYPE.string) return commandsOfValue(key, stored.open, deadlineMs).next().value!;
-    const value = payload[0] === RDB_TYPE.streamWithCounters ? stored.open() : undefined;
+    const isStream =
+      payload[0] === RDB_TYPE.streamWithCounters || payload[0] === RDB_TYPE.streamWithProducers;
+    const value = isStream ? stored.open() : undefined;
     // RESTORE of such an entry can crash Redis.
     if (
       value?.type === "stream" &&

@@ -18,7 +18,7 @@ const DUMP: CommandRow = {
   summary: "Returns a value in Redis' format for RESTORE.",
   differences: [
     "The payload has the format of Redis 7.0. The payload of a hash whose fields expire needs Redis" +
-      " 7.4 or later, and Valkey refuses it.",
+      " 7.4 or later. That of a stream that has used `IDMP`, `IDMPAUTO` or `XCFGSET` needs Redis 8.6 or later. Valkey refuses both.",
     "A value other than a string or a JSON document may have at most 16 MiB. `SCANDUMP` reads larger ones of module types.",
   ],
   syntax: "key",

@@ -12,6 +12,7 @@ import {
   valkey9Pipelines,
   valkeyPipelines,
 } from "../../../test/support/server/random/newer-commands.ts";
+import { claimPipelines, producerPipelines } from "../../../test/support/server/random/stream-options.ts";
 import { peerNamed, startPeer } from "../../../test/support/server/redis-peers.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
@@ -23,6 +24,8 @@ describeLikePeer("Redis 8.8", "expiring fields", fieldExpiryPipelines);
 describeLikePeer("Redis 8.8", "MSETEX, INCREX and BITOP", redis8StringPipelines);
 describeLikePeer("Redis 8.8", "AGGREGATE COUNT", countPipelines);
 describeLikePeer("Redis 8.8", "entries that groups refer to", referencePipelines());
+describeLikePeer("Redis 8.8", "idle entries of streams", claimPipelines());
+describeLikePeer("Redis 8.8", "idempotent producers", producerPipelines());
 describeLikePeer("Valkey 9.1", "MSETEX and HSETEX", valkey9Pipelines);
 describeLikePeer("Valkey 9.1", "polygons", polygonPipelines);
 
@@ -32,7 +35,7 @@ const program = peerNamed("Redis 8.8");
 test.skipIf(program === undefined)("COMMAND INFO describes them as Redis 8.8 does", async () => {
   await using redis = await startPeer(program!);
   const names = [
-    ..."delex digest increx msetex xackdel xdelex xnack".split(" "),
+    ..."delex digest increx msetex xackdel xcfgset xdelex xnack".split(" "),
     ...FIELD_EXPIRY_COMMANDS.map(({ name }) => name),
   ];
   const infoAt = async (port: number): Promise<unknown> => {

@@ -120,9 +120,18 @@ export function actAsConsumer(
   group.stream.save(known === undefined ? CONSUMER_CREATED : NO_EVENT);
 }
 
-/** `fields` is `undefined` for a pending entry that was deleted. They begin at the offset `start`. */
-export function writeEntry(reply: Reply, id: StreamId, fields: Uint8Array | undefined, start = 0): void {
-  reply.arrayHeader(2);
+/**
+ * `fields` is `undefined` for a pending entry that was deleted. They begin at the offset `start`. The caller
+ * writes `further` items after them.
+ */
+export function writeEntry(
+  reply: Reply,
+  id: StreamId,
+  fields: Uint8Array | undefined,
+  start = 0,
+  further = 0,
+): void {
+  reply.arrayHeader(2 + further);
   writeId(reply, id);
   if (fields === undefined) reply.nullArray();
   else {

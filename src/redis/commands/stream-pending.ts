@@ -11,6 +11,7 @@ import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
 import { CHANGES_STREAM } from "./shared-differences.ts";
 import { exactId, existingGroup, NONDETERMINISTIC, openGroup, parseBound } from "./stream-parts.ts";
+import { countReleased } from "./stream-release.ts";
 
 export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
   {
@@ -55,7 +56,7 @@ function* summarize(group: ConsumerGroup, reply: Reply): Resumable {
   if (from === to) return reply.nullArray();
   const owners: { name: Uint8Array; size: number }[] = [];
   for (const consumer of group.consumers()) {
-    const { size } = group.pendingOf(consumer);
+    const size = group.pendingOf(consumer).size - (yield* countReleased(group, consumer));
     if (size > 0) owners.push({ name: consumer.name, size });
     yield;
   }

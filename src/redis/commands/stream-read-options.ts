@@ -12,6 +12,8 @@ export interface ReadOptions {
   readonly group: Uint8Array | undefined;
   readonly consumer: Uint8Array | undefined;
   readonly needsAck: boolean;
+  /** The argument of CLAIM. */
+  readonly idleMsMin: number | undefined;
 }
 
 /** The index from which the key specification of XREADGROUP searches for STREAMS. */
@@ -24,6 +26,7 @@ export function parseReadOptions(args: Arguments, isGroup: boolean): ReadOptions
   let group: Uint8Array | undefined;
   let consumer: Uint8Array | undefined;
   let needsAck = true;
+  let idleMsMin: number | undefined;
   for (let i = 1; i < args.length; i++) {
     const option = optionName(args[i]!);
     const left = args.length - i - 1;
@@ -34,13 +37,16 @@ export function parseReadOptions(args: Arguments, isGroup: boolean): ReadOptions
       if (left % 2 === 1) throw unbalanced(isGroup);
       if (isGroup) checkGroup(args, i, group);
       const ids = args.slice(-left / 2);
-      return { keys: args.slice(i + 1, -left / 2), ids, count, timeoutMs, group, consumer, needsAck };
-    } else if (option !== "NOACK" && (option !== "GROUP" || left < 2)) break;
+      const keys = args.slice(i + 1, -left / 2);
+      return { keys, ids, count, timeoutMs, group, consumer, needsAck, idleMsMin };
+    } else if (option !== "NOACK" && !(option === "GROUP" && left > 1) && !(option === "CLAIM" && left > 0))
+      break;
     else if (!isGroup)
       throw new CommandError(
         `ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`,
       );
     else if (option === "NOACK") needsAck = false;
+    else if (option === "CLAIM") idleMsMin = parseIdleTime(args[++i]!);
     else {
       group = args[++i];
       consumer = args[++i];
@@ -55,6 +61,13 @@ function parseMilliseconds(argument: Uint8Array): number {
   if (timeoutMs < 0) throw new CommandError("ERR timeout is negative");
   if (timeoutMs >= TIMEOUT_MS_MAX) throw new CommandError("ERR timeout is out of range");
   return timeoutMs;
+}
+
+function parseIdleTime(argument: Uint8Array): number {
+  const idleMs = parseCount(argument);
+  if (idleMs === undefined) throw new CommandError("ERR min-idle-time is not an integer or out of range");
+  if (idleMs < 0) throw new CommandError("ERR min-idle-time must be a positive integer");
+  return idleMs;
 }
 
 function checkGroup(args: Arguments, streamsAt: number, group: Uint8Array | undefined): void {

@@ -13,7 +13,7 @@ import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import type { Supply, Consumer as WaitingConsumer } from "../blocking.ts";
+import { type Supply, WAIT_RENEWAL_MS, type Consumer as WaitingConsumer } from "../blocking.ts";
 import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError } from "../errors.ts";
@@ -21,6 +21,7 @@ import type { KeySpec } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
 import { CHANGES_STREAM, DELIVERY_LIMIT } from "./shared-differences.ts";
+import { countIdle, IdleEntries } from "./stream-idle.ts";
 import {
   actAsConsumer,
   exactId,
@@ -33,12 +34,16 @@ import {
 import { GROUP_KEYS_FROM, parseReadOptions, type ReadOptions } from "./stream-read-options.ts";
 import { BASE_BYTES, Room } from "./stream-room.ts";
 
-export const GROUP_QUEUE = "stream ";
+/** The name of a queue continues with the argument of CLAIM if any, a space, and the consumer group. */
+export const GROUP_QUEUE = "stream";
 
 interface Delivery {
   readonly id: StreamId;
   /** `undefined`: the entry was deleted. */
   readonly fields: Uint8Array | undefined;
+  /** Only a claimed entry has these two. */
+  readonly idleMs?: number;
+  readonly deliveries?: number;
 }
 
 /** What XREADGROUP returns for one stream. */
@@ -64,6 +69,8 @@ const REPLY_BYTES_MAX = BASE_BYTES + VALUE_BYTES_MAX;
 const RESERVED_BYTES = BASE_BYTES / 2;
 /** What an entry costs besides its fields and the name of its consumer. */
 const DELIVERY_BYTES = 128;
+/** The same with CLAIM, which makes more changes. */
+const CLAIM_BYTES = 512;
 
 const keysAfterStreams = (first: number): KeySpec[] => [
   { first, keyword: "STREAMS", last: -1, step: 1, limit: 2, flags: ["RO", "access"] },
@@ -93,10 +100,18 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
       DELIVERY_LIMIT,
       CHANGES_STREAM,
       "A consumer that finds no entry is marked as seen at most once a second.",
-      "The option `CLAIM` of Redis 8.8 is missing. Use `XAUTOCLAIM` instead.",
+      "With `CLAIM`, a call returns at most 2 to 3 MiB and about 4,000 entries, whatever its `COUNT`.",
+      "`CLAIM` takes entries that were delivered in the same millisecond, or released by `XNACK`, in the " +
+        "order of their ids. An id other than `>` turns `CLAIM` off for its own stream only, while Redis " +
+        "also turns it off for the following streams.",
+      "The first `CLAIM` of a group sorts its pending entries by time. So does the first one after `RESTORE`, " +
+        "or after `XGROUP DELCONSUMER` or `DELREF` has removed many of them. One call sorts 10,000 entries, or " +
+        "skips 10,000 deleted ones. If there are more, it may miss idle entries, which later calls find. " +
+        "A blocked call continues by itself.",
     ],
     syntax:
-      "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] (STREAMS key ... id ...)",
+      "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] " +
+      "[CLAIM min-idle-time:integer] [NOACK] (STREAMS key ... id ...)",
     execute: readGroup,
   },
 ]);
@@ -169,7 +184,8 @@ function lastEntryOf(stream: Stream): Span {
 
 function readGroup(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   const options = parseReadOptions(args, true);
-  const { keys, ids, timeoutMs } = options;
+  const { keys, ids, timeoutMs, idleMsMin } = options;
+  const { wallMs } = transaction;
   const name = options.group!;
   // A key may be named twice, and must be changed through one object.
   const open = sharedOpener(transaction.work, keys.length, (key) => {
@@ -186,52 +202,59 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
         `a proper ID, or use the > ID to get new messages. The ${symbol} ID would just return an empty result set.`,
     );
   });
+  const idle = idleMsMin === undefined ? undefined : new IdleEntries(idleMsMin, wallMs);
+  if (idle !== undefined) transaction.expectLevel10?.("the option CLAIM");
+  const entryBytes = (idle === undefined ? DELIVERY_BYTES : CLAIM_BYTES) + options.consumer!.length;
   const found: Found[] = [];
   let replyBytes = 0;
   let budgetBytes = BASE_BYTES;
   for (const [i, key] of keys.entries()) {
     const group = groups[i]!;
     const start = compareIds(starts[i]!, MAX_ID) === 0 ? undefined : starts[i];
-    actAsConsumer(group, options.consumer!, transaction.wallMs, (consumer) => {
+    actAsConsumer(group, options.consumer!, wallMs, (consumer) => {
       const deliveries: Delivery[] = [];
+      const upkeepLeft = idle?.upkeepLeft;
       let leftBytes = Math.max(budgetBytes, RESERVED_BYTES / keys.length);
-      for (const delivery of candidates(group, consumer, start, options.count)) {
+      for (const delivery of candidates(group, consumer, start, options.count, idle)) {
         deliveries.push(delivery);
-        leftBytes -= DELIVERY_BYTES + consumer.name.length + (delivery.fields?.length ?? 0);
+        leftBytes -= entryBytes + (delivery.fields?.length ?? 0);
         if (leftBytes <= 0) break;
       }
+      const hasIndexed = idle?.upkeepLeft !== upkeepLeft;
       const bytes = deliveries.reduce((sum, { fields }) => sum + (fields?.length ?? 0), 0);
-      if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return false;
+      if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return hasIndexed;
       replyBytes += bytes;
       // An empty list would tell the consumer that it has no pending entries.
       if (replyBytes > CALL_BYTES_MAX) throw transactionTooLarge(LOWEST_LIMITS);
-      budgetBytes -= bytes + deliveries.length * (DELIVERY_BYTES + consumer.name.length);
-      if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
-      else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);
+      budgetBytes -= bytes + deliveries.length * entryBytes;
+      if (start !== undefined) redeliver(group, consumer, deliveries, wallMs);
+      else if (deliveries.length > 0) deliver(group, consumer, deliveries, wallMs, options);
       if (start !== undefined || deliveries.length > 0)
         found.push({ key, group, deliveries, isHistory: start !== undefined, isCut: leftBytes <= 0 });
-      return deliveries.length > 0;
+      return deliveries.length > 0 || hasIndexed;
     });
   }
-  if (Number.isFinite(options.count) && found.some(({ isCut }) => isCut))
-    fillRoom(
-      new Room(transaction, environment.node.memory, options.consumer!),
-      found,
-      options,
-      transaction.wallMs,
-    );
+  if (idle === undefined && Number.isFinite(options.count) && found.some(({ isCut }) => isCut))
+    fillRoom(new Room(transaction, environment.node.memory, options.consumer!), found, options, wallMs);
   if (found.length === 0 && timeoutMs !== undefined)
     environment.block({
       keys,
       timeoutMs,
       count: options.count,
-      consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)),
+      retryMs: idle && groups.reduce((ms, group) => Math.min(ms, idle.delayOf(group)), WAIT_RENEWAL_MS),
+      consumer: groupConsumer(`${GROUP_QUEUE}${idleMsMin ?? ""} ${nameOfBytes(name)}`),
     });
   writeHeader(reply, found.length);
-  for (const { key, deliveries } of found) {
+  for (const { key, deliveries, isHistory } of found) {
     writeKey(reply, key);
     reply.arrayHeader(deliveries.length);
-    for (const { id, fields } of deliveries) writeEntry(reply, id, fields);
+    const further = idle === undefined || isHistory ? 0 : 2;
+    for (const { id, fields, idleMs = 0, deliveries: count = 0 } of deliveries) {
+      writeEntry(reply, id, fields, 0, further);
+      if (further === 0) continue;
+      reply.integer(idleMs);
+      reply.integer(count);
+    }
   }
 }
 
@@ -253,16 +276,23 @@ function fillRoom(room: Room, found: readonly Found[], options: ReadOptions, wal
   }
 }
 
-/** The new entries of the group, or the consumer's pending entries after `start`. */
+/** The `idle` and then the new entries of the group, or the consumer's pending entries after `start`. */
 function* candidates(
   group: ConsumerGroup,
   consumer: Consumer,
   start: StreamId | undefined,
   countMax: number,
+  idle?: IdleEntries,
 ): Generator<Delivery, void> {
   const { entries } = group.stream;
+  let left = countMax;
+  if (idle !== undefined && start === undefined)
+    for (const entry of idle.of(group)) {
+      yield entry;
+      if (--left === 0) return;
+    }
   const source = start === undefined ? entries : group.pendingOf(consumer);
-  const cursor = source.range(source.after(start ?? group.lastId, countMax));
+  const cursor = source.range(source.after(start ?? group.lastId, left));
   while (cursor.next()) {
     const id = source.keyOf(cursor);
     yield { id, fields: start === undefined ? cursor.value() : entries.get(id) };
@@ -276,11 +306,12 @@ function deliver(
   wallMs: number,
   { needsAck }: ReadOptions,
 ): void {
-  for (const { id } of deliveries) {
-    advance(group, id);
-    if (needsAck) group.assign(id, consumer, wallMs, 1);
+  for (const { id, deliveries: earlier } of deliveries) {
+    if (earlier === undefined) advance(group, id);
+    if (earlier === undefined && !needsAck) continue;
+    group.assign(id, consumer, wallMs, (earlier ?? 0) + 1);
+    consumer.activeMs = wallMs;
   }
-  if (needsAck) consumer.activeMs = wallMs;
   group.save();
 }
 
@@ -294,21 +325,27 @@ function redeliver(
     if (fields !== undefined) group.assign(id, consumer, wallMs, group.findPending(id)!.deliveries + 1);
 }
 
-/** The consumer whose queue is `GROUP_QUEUE` followed by the name of a consumer group. */
+/** `queue` begins with `GROUP_QUEUE`. */
 export function groupConsumer(queue: string): WaitingConsumer {
-  const name = bytesOfName(queue.slice(GROUP_QUEUE.length));
+  const space = queue.indexOf(" ");
+  const idleMs = queue.slice(GROUP_QUEUE.length, space);
+  const name = bytesOfName(queue.slice(space + 1));
+  const groupAt = (transaction: Transaction, key: Uint8Array): ConsumerGroup | undefined =>
+    isStream(transaction, key) ? openGroup(transaction, key, name) : undefined;
   return {
     queue,
-    // A missing key or group also ends the wait, with an error.
-    available: (transaction, key) => undelivered(transaction, key, name) ?? Number.POSITIVE_INFINITY,
-    supply: (transaction, key) => undelivered(transaction, key, name) ?? 0,
+    available: (transaction, key) => {
+      const group = groupAt(transaction, key);
+      // A missing key or group also ends the wait, with an error.
+      if (group === undefined) return Number.POSITIVE_INFINITY;
+      return undelivered(group) + (idleMs === "" ? 0 : countIdle(group, Number(idleMs), transaction.wallMs));
+    },
+    supply: (transaction, key) => undelivered(groupAt(transaction, key)),
   };
 }
 
-/** The number of a group's new entries, or `undefined` if the group does not exist. */
-function undelivered(transaction: Transaction, key: Uint8Array, name: Uint8Array): number | undefined {
-  const group = isStream(transaction, key) ? openGroup(transaction, key, name) : undefined;
-  return group && countAfter(group.stream, group.lastId);
+function undelivered(group: ConsumerGroup | undefined): number {
+  return group === undefined ? 0 : countAfter(group.stream, group.lastId);
 }
 
 function isStream(transaction: Transaction, key: Uint8Array): boolean {

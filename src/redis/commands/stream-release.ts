@@ -3,6 +3,7 @@
  * the consumer with the empty name gets it, as in an imported stream. Its delivery time is 0, so every claim
  * finds it idle for long enough.
  */
+import type { Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { NO_BYTES } from "../../data/tree/page.ts";
@@ -56,6 +57,21 @@ function release(transaction: Transaction, args: Arguments, reply: Reply): void 
     group.stream.save(NO_EVENT);
   }
   reply.integer(released.length);
+}
+
+/** The number of released entries among those of a consumer. */
+export function* countReleased(
+  group: ConsumerGroup,
+  consumer: Consumer | undefined,
+): Generator<void, number> {
+  if (consumer === undefined || consumer.name.length > 0) return 0;
+  const owned = group.pendingOf(consumer);
+  // No client has got an entry under the empty name.
+  if (consumer.activeMs < 0) return owned.size;
+  let count = 0;
+  for (const cursor = owned.range(); cursor.next(); yield)
+    if (group.findPending(owned.keyOf(cursor))!.deliveredMs === 0) count++;
+  return count;
 }
 
 function parseRelease(args: Arguments): Release {

@@ -20,6 +20,9 @@ export interface TrimOptions {
   /** The argument is `*` or `ms-*`. */
   picksSequence: boolean;
   fieldsAt: number;
+  /** The arguments of IDMP. IDMPAUTO has no `message`. */
+  producer: Uint8Array | undefined;
+  message: Uint8Array | undefined;
 }
 
 /** The default of LIMIT, as in Redis. */
@@ -35,6 +38,8 @@ export function parseTrimming(args: Arguments, isAdd: boolean): TrimOptions {
     id: undefined,
     picksSequence: true,
     fieldsAt: 0,
+    producer: undefined,
+    message: undefined,
   };
   let i = 2;
   for (; i < args.length && !(isAdd && isSymbol(args[i]!, "*")); i++) {
@@ -52,10 +57,18 @@ export function parseTrimming(args: Arguments, isAdd: boolean): TrimOptions {
     else if (options.policy === undefined && isPolicy(option)) options.policy = option;
     else if (!isAdd) throw new CommandError(SYNTAX_ERROR);
     else if (option === "NOMKSTREAM") options.createsStream = false;
-    else {
+    else if (option === "IDMP" ? i + 2 < args.length : hasValue && option === "IDMPAUTO") {
+      if (options.producer !== undefined) throw syntaxError("IDMP/IDMPAUTO specified multiple times");
+      options.producer = args[++i]!;
+      if (option === "IDMP") options.message = args[++i]!;
+      if (options.producer.length === 0) throw syntaxError(`${option} requires a non-empty producer ID`);
+      if (options.message?.length === 0) throw syntaxError("IDMP requires a non-empty idempotent ID");
+    } else {
       const id = args[i]!;
       options.picksSequence = id.indexOf(0x2d) === id.length - 2 && id.at(-1) === 0x2a;
       options.id = exactId(options.picksSequence ? id.subarray(0, -2) : id);
+      if (options.producer !== undefined)
+        throw syntaxError("IDMP/IDMPAUTO can be used only with auto-generated IDs");
       break;
     }
   }

@@ -1,8 +1,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../test/support/eventually.ts";
 import { testSeed } from "../../../test/support/seed.ts";
-import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { additions, block, connectTo, type TextClient } from "../../../test/support/server/text-client.ts";
 import { Cursor } from "../../data/tree/cursor.ts";
 import { Path } from "../../data/tree/path.ts";
 import { seededRandom } from "../../lib/prng.ts";
@@ -10,32 +10,7 @@ import { seededRandom } from "../../lib/prng.ts";
 const SEED = testSeed(import.meta.file);
 const start = serverPerTest();
 
-/** Sends lines as one pipeline. Returns the last reply, without type bytes and lengths. */
-async function connect(port?: number) {
-  const address = port ?? (await start()).port;
-  const client = await RespClient.connect(address);
-  const send = async (...lines: string[]): Promise<string> =>
-    (await client.pipeline(lines.map((line) => line.split(" "))))
-      .at(-1)!
-      .replace(/[$*]-1/g, "nil")
-      .replace(/^([$*]\d+(\r\n|$)|[:+])/gm, "")
-      .replaceAll("\r\n", " ")
-      .trim();
-  return Object.assign(send, { client, port: address });
-}
-
-type Connection = Awaited<ReturnType<typeof connect>>;
-
-const additions = (count: number, value = "v"): string[] => Array(count).fill(`XADD s 1-* f ${value}`);
-
-/** Resolves when the command has blocked. */
-async function block(redis: Connection, line: string): Promise<{ reply: Promise<string> }> {
-  const blocked = async () => (await redis("CLIENT LIST")).split("flags=b").length;
-  const before = await blocked();
-  const reply = (await connect(redis.port))(line);
-  await eventually("the client blocks", async () => (await blocked()) > before);
-  return { reply };
-}
+const connect = async (port?: number): Promise<TextClient> => connectTo(port ?? (await start()).port);
 
 test("an automatic id has the current time, and follows a greater last id", async () => {
   const redis = await connect();
@@ -119,7 +94,7 @@ const groupsAt = (id: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `XGROUP CREATE s g${i} ${id}`);
 
 /** Counts the searches of trees and the steps of cursors. */
-async function workOf(redis: Connection, line: string) {
+async function workOf(redis: TextClient, line: string) {
   using byKey = spyOn(Path, "toKey");
   using byRank = spyOn(Path, "toRank");
   using next = spyOn(Cursor.prototype, "next");
@@ -207,6 +182,14 @@ test("an entry that XNACK has released can be claimed at once", async () => {
   await redis(...additions(2), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");
   expect(await redis("XNACK s g FATAL IDS 1 1-1", "XAUTOCLAIM s g d 3600000 0 JUSTID")).toBe("0-0 1-1");
   expect(await redis("XPENDING s g - + 1 d")).toEndWith(` ${Number.MAX_SAFE_INTEGER}`);
+});
+
+test("the entries that XNACK has released count for no consumer", async () => {
+  const redis = await connect();
+  await redis(...additions(3), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS s >");
+  expect(await redis("XNACK s g FAIL IDS 1 1-1", "XPENDING s g")).toBe("2 1-0 1-1 c 1");
+  expect(await redis("XREADGROUP GROUP g  STREAMS s >", "XPENDING s g")).toBe("3 1-0 1-2  1 c 1");
+  expect(await redis("XINFO STREAM s FULL")).toContain("pel-count 3 nacked-count 1 ");
 });
 
 test("deleting the consumer with the empty name keeps the entries that XNACK has released", async () => {

@@ -10,8 +10,10 @@ import {
   type StreamId,
   writeId,
 } from "../../data/stream/id.ts";
+import { messageNameOf } from "../../data/stream/message-name.ts";
+import { Producers } from "../../data/stream/producers.ts";
 import { Stream } from "../../data/stream/stream.ts";
-import type { Transaction } from "../../data/transaction.ts";
+import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { Execute } from "../command.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../errors.ts";
@@ -27,6 +29,7 @@ import {
   parseBound,
   writeEntries,
 } from "./stream-parts.ts";
+import { STREAM_PRODUCER_COMMANDS } from "./stream-producers.ts";
 import { parseTrimming, trim } from "./stream-trimming.ts";
 
 const TRIMMING = "(MAXLEN | MINID) [= | ~] threshold [LIMIT count:integer]";
@@ -57,10 +60,12 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     howToDivide: TRIM_IN_STEPS,
     summary: "Appends an entry to a stream, and returns its id.",
     differences: [
-      "The options `IDMP` and `IDMPAUTO` of Redis 8.8, for idempotent producers, are missing.",
+      "A message that `IDMP` or `IDMPAUTO` recognizes as a duplicate counts as a change of the stream for `WATCH`.",
+      "The expired records of idempotent producers take space until later messages with `IDMP` or " +
+        "`IDMPAUTO` remove them, or until `XCFGSET` changes a setting.",
       "The options that trim the stream differ from Redis in the same ways as `XTRIM`.",
     ],
-    syntax: `key [NOMKSTREAM] ${POLICY_SYNTAX} [${TRIMMING}] (* | id) (field value) ...`,
+    syntax: `key [NOMKSTREAM] ${POLICY_SYNTAX} [IDMPAUTO pid | IDMP pid iid] [${TRIMMING}] (* | id) (field value) ...`,
     execute: add,
   },
   {
@@ -132,12 +137,12 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
     execute: setId,
   },
-]);
+]).concat(STREAM_PRODUCER_COMMANDS);
 
 function add(transaction: Transaction, args: Arguments, reply: Reply): void {
   const key = args[1]!;
   const options = parseTrimming(args, true);
-  const { id: given, picksSequence, fieldsAt } = options;
+  const { id: given, picksSequence, fieldsAt, producer } = options;
   if (fieldsAt >= args.length || (args.length - fieldsAt) % 2 === 1)
     throw new CommandError(wrongArity("xadd"));
   if (!picksSequence && compareIds(given!, MIN_ID) === 0)
@@ -148,11 +153,23 @@ function add(transaction: Transaction, args: Arguments, reply: Reply): void {
     return;
   }
   const stream = existing ?? Stream.create(transaction, key);
+  const producers = producer && new Producers(transaction, stream);
+  const message = producer && (options.message ?? messageNameOf(args.slice(fieldsAt), transaction.work));
+  const earlier = producers?.find(producer!, message!);
+  if (earlier !== undefined) {
+    producers!.countDuplicate();
+    producers!.save();
+    stream.save(NO_EVENT);
+    writeId(reply, earlier);
+    return;
+  }
   const id = newId(stream.lastId, given, picksSequence, transaction.wallMs);
   const fields = encodeFields(args, fieldsAt);
   if (fields.length > VALUE_BYTES_MAX)
     throw new CommandError(`ERR the entry has ${fields.length} bytes, the limit is ${VALUE_BYTES_MAX}`);
   stream.append(id, fields);
+  producers?.record(producer!, message!, id);
+  producers?.save();
   const removed = trim(stream, options);
   stream.save("xadd");
   if (removed > 0) transaction.notify(key, "xtrim");

@@ -5,19 +5,23 @@ import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { decodeFields, encodeFields } from "../../data/stream/entry.ts";
 import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
+import { Producers } from "../../data/stream/producers.ts";
 import type { Stream } from "../../data/stream/stream.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import type { Item } from "../../data/tree/fields.ts";
 import { type BuildLimit, checked } from "./build-limit.ts";
 import {
   type RdbConsumer,
   type RdbEntry,
   type RdbGroup,
+  type RdbIdempotence,
   type RdbPending,
   type RdbStream,
   withLeaves,
 } from "./value.ts";
 
-export function loadStream(stream: Stream): RdbStream {
+export function loadStream(transaction: Transaction, stream: Stream): RdbStream {
+  const producers = new Producers(transaction, stream);
   const { lastId, maxDeletedId, entriesAdded } = stream;
   return {
     type: "stream",
@@ -27,12 +31,18 @@ export function loadStream(stream: Stream): RdbStream {
       maxDeletedId,
       entriesAdded,
       groups: Array.from(ConsumerGroup.all(stream), loadGroup),
+      idempotence: producers.isStored ? loadIdempotence(producers) : undefined,
     }),
   };
 }
 
 /** Reads all of `value` into an empty stream, and returns that. */
-export function fillStream(stream: Stream, value: RdbStream, limit: BuildLimit): Stream {
+export function fillStream(
+  transaction: Transaction,
+  stream: Stream,
+  value: RdbStream,
+  limit: BuildLimit,
+): Stream {
   stream.fill(limit.take(encodeEntries(value.elements)));
   const state = value.state();
   stream.lastId = state.lastId;
@@ -47,7 +57,27 @@ export function fillStream(stream: Stream, value: RdbStream, limit: BuildLimit):
       }
     }
   }
+  if (state.idempotence !== undefined)
+    fillProducers(new Producers(transaction, stream), state.idempotence, limit);
   return stream;
+}
+
+function fillProducers(
+  target: Producers,
+  { producers, ...settings }: RdbIdempotence,
+  limit: BuildLimit,
+): void {
+  target.settings = settings;
+  for (const { name, records } of limit.take(producers))
+    for (const record of limit.take(records)) target.record(checked(name), checked(record.name), record.id);
+  // `record` has counted the messages again.
+  target.settings = settings;
+  target.save();
+}
+
+function loadIdempotence(source: Producers): RdbIdempotence {
+  const producers = source.list().flatMap(({ count, load }) => (count > 0 ? [load()] : []));
+  return { ...source.settings, producers: [...producers] };
 }
 
 function* loadEntries({ entries, span }: Stream): Generator<RdbEntry, void> {

@@ -76,7 +76,7 @@ export function loadValue(
       return { type, elements: withLeaves(set.entries(), set.ordered(0, set.size, false), 0, false) };
     }
     case "stream":
-      return loadStream(Stream.open(transaction, key)!);
+      return loadStream(transaction, Stream.open(transaction, key)!);
   }
 }
 
@@ -120,7 +120,7 @@ export function buildValue(
       return set.collection;
     }
     case "stream":
-      return fillStream(Stream.create(transaction, key, deadline), value, limit);
+      return fillStream(transaction, Stream.create(transaction, key, deadline), value, limit);
     case "json": {
       const [text] = value.elements;
       return { save: (event) => writeDocument(transaction, key, text!, deadline, event) };

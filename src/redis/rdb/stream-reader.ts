@@ -4,6 +4,12 @@
  */
 
 import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import {
+  DEFAULT_SETTINGS,
+  DURATION_SECONDS_MAX,
+  type Producer,
+  RECORDS_MAX,
+} from "../../data/stream/producers.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { readSigned } from "./byte-source.ts";
 import type { RdbInput } from "./primitives.ts";
@@ -14,6 +20,7 @@ import {
   type RdbConsumer,
   type RdbEntry,
   type RdbGroup,
+  type RdbIdempotence,
   type RdbPending,
   type RdbStream,
   type RdbStreamState,
@@ -74,9 +81,9 @@ function readState(input: RdbInput, type: number, { length, firstId, topId }: Ex
     groups.push({ name, lastId: id, entriesRead, consumers: readConsumers(input, type) });
   }
   expectDistinctNames(groups);
-  if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
+  const idempotence = type >= RDB_TYPE.streamWithProducers ? readIdempotence(input) : undefined;
   const wrongLength = storedLength === length ? undefined : storedLength;
-  return { lastId, maxDeletedId, entriesAdded, groups, wrongLength };
+  return { lastId, maxDeletedId, entriesAdded, groups, idempotence, wrongLength };
 }
 
 /** The pending entries of a group come first. Each consumer then lists the ids of its own. */
@@ -128,23 +135,39 @@ function withReleased(consumers: RdbConsumer[], released: RdbPending[]): RdbCons
   return [{ ...owner, pending: owner.pending.concat(released) }, ...others];
 }
 
-/**
- * Redis 8.6 remembers recent messages of each producer for the IDMP option of XADD, which Flotilla does not
- * have.
- */
-export function skipProducers(input: RdbInput): void {
-  // Two settings precede the producers, and two statistics follow them.
-  input.count();
-  input.count();
-  for (let producers = input.count(); producers > 0; producers--) {
-    input.skipString();
-    for (let messages = input.count(); messages > 0; messages--) {
-      input.skipString();
-      readId(input);
-    }
+/** Redis writes this part for every stream, also for one that has never had an idempotent producer. */
+function readIdempotence(input: RdbInput): RdbIdempotence | undefined {
+  const durationSeconds = input.count();
+  const recordsMax = input.count();
+  const producers: Producer[] = [];
+  for (let rest = input.count(); rest > 0; rest--) {
+    const name = input.string();
+    const records: Producer["records"][number][] = [];
+    for (let left = input.count(); left > 0; left--)
+      records.push({ name: input.string(), id: readId(input) });
+    producers.push({ name, records });
   }
-  input.count();
-  input.count();
+  const [added, duplicates] = [safeInteger(input.uint64()), safeInteger(input.uint64())];
+  return checkedIdempotence({ durationSeconds, recordsMax, added, duplicates, producers });
+}
+
+/** Throws `RdbError`. Returns `undefined` if it equals that of a new stream. */
+export function checkedIdempotence(idempotence: RdbIdempotence): RdbIdempotence | undefined {
+  const { durationSeconds, recordsMax, added, producers } = idempotence;
+  if (
+    durationSeconds < 1 ||
+    durationSeconds > DURATION_SECONDS_MAX ||
+    recordsMax < 1 ||
+    recordsMax > RECORDS_MAX
+  )
+    malformed("a setting of the idempotent producers is out of range");
+  if (
+    producers.some(({ name, records }) => name.length === 0 || records.some((one) => one.name.length === 0))
+  )
+    malformed("an idempotent producer or its message has an empty name");
+  const isDefault =
+    durationSeconds === DEFAULT_SETTINGS.durationSeconds && recordsMax === DEFAULT_SETTINGS.recordsMax;
+  return isDefault && added === 0 && producers.length === 0 ? undefined : idempotence;
 }
 
 function expectDistinctNames(named: readonly { readonly name: Uint8Array }[]): void {

@@ -5,7 +5,6 @@
 import { ID_BYTES } from "../../data/stream/id.ts";
 import { TIME_BYTES } from "./hash-reader.ts";
 import type { RdbInput } from "./primitives.ts";
-import { skipProducers } from "./stream-reader.ts";
 import { isNewerType, MODULE_TAG, malformed, RDB_TYPE, RdbError } from "./value.ts";
 
 /** The length bytes of a text score from here on stand for NaN and the infinities. */
@@ -126,7 +125,10 @@ function skipStream(input: RdbInput, type: number, string: () => void): void {
     repeat(input, string, times, ids);
     if (type >= RDB_TYPE.streamWithReleasedEntries) ids();
   });
-  if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
+  if (type < RDB_TYPE.streamWithProducers) return;
+  integers(2)();
+  repeat(input, string, () => repeat(input, string, integers(2)));
+  integers(2)();
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Writes values in the plainest encodings that Redis 7.0 reads, or Redis 7.4 if a field has a deadline. Redis
- * compacts them when it loads them.
+ * Writes values in the plainest encodings that Redis 7.0 reads, or Redis 7.4 if a field has a deadline, or
+ * Redis 8.6 if a stream has idempotent producers. Redis compacts them when it loads them.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { isModuleType } from "../../../protocol/key-types.ts";
@@ -15,19 +15,21 @@ import { CHUNK_CODECS } from "./chunk-codecs.ts";
 import { writeDocumentItems, writeModuleId } from "./module-codec.ts";
 import { writeCount, writeDouble, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { halvesOf, NodeWriter } from "./stream-node.ts";
-import { type Elements, RDB_TYPE, type RdbGroup, type RdbValue } from "./value.ts";
+import { type Elements, RDB_TYPE, type RdbGroup, type RdbIdempotence, type RdbValue } from "./value.ts";
 
 /** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
 export type RdbVersion = 10 | 11;
 
-/** The RDB version of Redis 7.4. */
+/** The RDB versions of Redis 7.4 and 8.6. */
 const VERSION_WITH_FIELD_DEADLINES = 12;
+export const VERSION_WITH_PRODUCERS = 13;
 
 type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 
 /** Writes the type of a value, and the value. It yields after every few elements, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Resumable {
   const type = typeByteOf(value, version);
+  const typeAt = writer.length;
   writer.u8(type);
   if (value.type === "string") return writeString(writer, value.bytes);
   const collection = new CollectionWriter(type);
@@ -38,11 +40,13 @@ export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVer
   writer.append(body.view());
   body.reset();
   yield* collection.writeEnd(writer, value, version);
+  writer.view()[typeAt] = collection.type;
 }
 
-/** The version of a file or payload that holds a value with this result of `typeByteOf`. */
+/** The version of a file or payload that holds a value of this `RDB_TYPE`. */
 export function versionFor(type: number, version: number): number {
-  return type === RDB_TYPE.hashWithDeadlines ? VERSION_WITH_FIELD_DEADLINES : version;
+  if (type === RDB_TYPE.streamWithProducers) return VERSION_WITH_PRODUCERS;
+  return Math.max(version, type === RDB_TYPE.hashWithDeadlines ? VERSION_WITH_FIELD_DEADLINES : 0);
 }
 
 export function typeByteOf(value: RdbValue, version: RdbVersion): number {
@@ -59,6 +63,8 @@ export function typeByteOf(value: RdbValue, version: RdbVersion): number {
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
+  /** `writeEnd` may change it, because only the end of a stream shows whether it has producers. */
+  type: number;
   readonly hasCount: boolean;
   readonly #hasDeadlines: boolean;
   #chunks: RdbChunkWriter | undefined;
@@ -67,6 +73,7 @@ export class CollectionWriter {
 
   /** `type`: the result of `typeByteOf`. */
   constructor(type: number) {
+    this.type = type;
     this.hasCount = type !== RDB_TYPE.module;
     this.#hasDeadlines = type === RDB_TYPE.hashWithDeadlines;
   }
@@ -132,12 +139,15 @@ export class CollectionWriter {
   *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Resumable {
     if (this.#chunks !== undefined) yield* this.#chunks.end(writer);
     if (lastPart.type !== "stream") return;
-    const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
+    const { lastId, maxDeletedId, entriesAdded, groups, idempotence } = lastPart.state();
     writeCount(writer, this.#nodes!.entries);
     for (const id of [lastId, this.#nodes!.firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
     writeUint64(writer, entriesAdded);
     writeCount(writer, groups.length);
-    for (const group of groups) yield* writeGroup(writer, group, version);
+    for (const group of groups) yield* writeGroup(writer, group, version > 10 || idempotence !== undefined);
+    if (idempotence === undefined) return;
+    this.type = RDB_TYPE.streamWithProducers;
+    yield* writeIdempotence(writer, idempotence);
   }
 
   #string(writer: ByteWriter, bytes: Uint8Array, start: number, end: number | undefined): void {
@@ -173,7 +183,7 @@ function* writeCounted<Element>(
   body.reset();
 }
 
-function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Resumable {
+function* writeGroup(writer: ByteWriter, group: RdbGroup, hasActiveTimes: boolean): Resumable {
   writeString(writer, group.name);
   writeId(writer, group.lastId);
   writeUint64(writer, group.entriesRead);
@@ -186,10 +196,23 @@ function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): 
   yield* writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
     writeString(body, name);
     writeLittleEndian(body, seenMs, 8);
-    if (version > 10) writeLittleEndian(body, activeMs, 8);
+    if (hasActiveTimes) writeLittleEndian(body, activeMs, 8);
     writeCount(body, pending.length);
     for (const { id } of pending) body.append(id);
   });
+}
+
+function* writeIdempotence(writer: ByteWriter, idempotence: RdbIdempotence): Resumable {
+  const { durationSeconds, recordsMax, producers, added, duplicates } = idempotence;
+  for (const count of [durationSeconds, recordsMax, producers.length]) writeCount(writer, count);
+  for (const { name, records } of producers) {
+    writeString(writer, name);
+    yield* writeCounted(writer, records, (body, record) => {
+      writeString(body, record.name);
+      writeId(body, record.id);
+    });
+  }
+  for (const count of [added, duplicates]) writeUint64(writer, count);
 }
 
 function writeId(writer: ByteWriter, id: StreamId): void {

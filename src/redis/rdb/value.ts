@@ -2,6 +2,7 @@
 import { type ChunkedType, isChunkedType, type KeyType } from "../../../protocol/key-types.ts";
 import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { StreamId } from "../../data/stream/id.ts";
+import type { Producer, Settings } from "../../data/stream/producers.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import type { ByteSink } from "../../data/tree/fields.ts";
 
@@ -93,8 +94,16 @@ export interface RdbStreamState {
   readonly maxDeletedId: StreamId;
   readonly entriesAdded: number;
   readonly groups: readonly RdbGroup[];
+  /** `undefined`: the stream has never used idempotent producers. */
+  readonly idempotence?: RdbIdempotence | undefined;
+  /** The number of records that `idempotence` lacks. Redis shows them only in DUMP. */
+  readonly unreadRecords?: number | undefined;
   /** The stored length, if it is not the number of entries. Redis up to 7.2 loads and saves such a stream. */
   readonly wrongLength?: number | undefined;
+}
+
+export interface RdbIdempotence extends Settings {
+  readonly producers: readonly Producer[];
 }
 
 export interface RdbGroup {

@@ -4,10 +4,10 @@ import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import {
   keyspaceFull,
+  needsUpgrade,
   readOnlyCopy,
   TransactionAborted,
   transactionTooLarge,
-  typeNeedsUpgrade,
 } from "../../data/errors.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
@@ -114,9 +114,9 @@ export class TransactionWrites {
     if (this.#attempt !== undefined) overlay.updateIndex();
     if (holdsReceipts(mutation.keyspace)) return;
     if (this.#isReadOnlyCopy && !this.#isImportStep) throw readOnlyCopy();
-    const { limits, hasLevel10 } = this.#policy;
+    const { limits } = this.#policy;
     const type = mutation.kind === "put" && mutation.isCollection ? mutation.value[0]! : 0;
-    if (type > LAST_TYPE_OF_LEVEL_9 && hasLevel10?.() === false) throw typeNeedsUpgrade();
+    if (type > LAST_TYPE_OF_LEVEL_9) this.expectLevel10("this data type");
     const { step } = this.sizes;
     step.mutations += loggedBytesOf(mutation);
     // Overwritten mutations do not count toward the size limit, so `#compact` removes them. Wait until twice
@@ -132,6 +132,10 @@ export class TransactionWrites {
     if (this.#needsRoom) this.expectRoom(false);
     this.sizes.step.reply += replyBytes;
     if (this.sizes.stepLoggedBytes > this.#policy.limits.stepBytesMax) this.#compact();
+  }
+
+  expectLevel10(subject: string): void {
+    if (this.#policy.hasLevel10?.() === false) throw needsUpgrade(subject);
   }
 
   expectRoom(unlessShrunk: boolean): void {

@@ -22,7 +22,7 @@ export interface WritePolicy {
    * damaged.
    */
   readonly isReadOnlyCopy?: (() => boolean) | undefined;
-  /** If it returns `false`, the creation of a key whose type a node of 0.9.0 lacks throws. */
+  /** If it returns `false`, a write that a node of 0.9.0 would not understand throws. */
   readonly hasLevel10?: (() => boolean) | undefined;
 }
 

@@ -2,6 +2,8 @@
  * Converts the form in which a source propagates a command into commands that the target accepts, and that
  * have the same effect later.
  */
+import { messageNameOf } from "../../../data/stream/message-name.ts";
+import { UNMETERED } from "../../../data/work-meter.ts";
 import { fromUtf8, nameOfBytes } from "../../../lib/bytes.ts";
 import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
@@ -72,6 +74,9 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
     case "XADD":
     case "XTRIM":
       return withPlainOptions(args);
+    // Only the source could tell whether an earlier record had expired.
+    case "XIDMPRECORD":
+      return [args.concat(wordsOf("FORCE"))];
     case "BF.LOADCHUNK":
       return args.length === 4 && args[3]!.length > WHOLE_BYTES_MAX ? smallerChunks(args) : [args];
     default:
@@ -86,22 +91,32 @@ function withFieldDeadline(args: Words, at: number): Words {
 
 /**
  * A source replaces approximate trimming with its exact result, but keeps LIMIT, which a replica must ignore.
- * KEEPREF is the default, and the options of idempotent producers only decided whether the source added the
- * entry. Redis 8.8 also propagates a duplicate that it did not add. Only such an XADD still has the id `*`.
+ * KEEPREF is the default. The record of an idempotent producer needs a command of its own, because the id is
+ * now explicit. Redis 8.8 also propagates a duplicate that it did not add. Only such an XADD still has the id
+ * `*`.
  */
 function withPlainOptions(args: Words): readonly Words[] {
   const kept = args.slice(0, 2);
+  let names: Words = [];
   for (let at = 2; at < args.length; ) {
     const option = upper(args[at]);
-    if (option === "LIMIT" || option === "IDMPAUTO") at += 2;
-    else if (option === "IDMP") at += 3;
+    if (option === "IDMP" || option === "IDMPAUTO") {
+      names = args.slice(at + 1, at + (option === "IDMP" ? 3 : 2));
+      at += 1 + names.length;
+    } else if (option === "LIMIT") at += 2;
     else if (option === "KEEPREF") at++;
     else if (TRIMMING_FLAGS.includes(option)) kept.push(args[at++]!);
     else if (option === "MAXLEN" || option === "MINID") {
       const end = at + (["=", "~"].includes(upper(args[at + 1])) ? 3 : 2);
       kept.push(...args.slice(at, end));
       at = end;
-    } else return option === "*" ? [] : [kept.concat(args.slice(at))];
+    } else if (option === "*") return [];
+    else {
+      const addition = kept.concat(args.slice(at));
+      if (names.length === 0) return [addition];
+      const message = names[1] ?? messageNameOf(args.slice(at + 1), UNMETERED);
+      return [addition, wordsOf("XIDMPRECORD", args[1]!, names[0]!, message, args[at]!, "FORCE")];
+    }
   }
   return [kept];
 }

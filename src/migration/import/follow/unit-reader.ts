@@ -24,8 +24,7 @@ export interface StreamPosition {
 export const ATOMIC_KEYS_MAX = 20_000;
 /** In the stream, whose encoding is longer than the one that the target's limit counts. */
 const ATOMIC_BYTES_MAX = 2 * CALL_BYTES_MAX;
-/** The last two change only the records of idempotent producers, which do not carry over. */
-const IGNORED = new Set(["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT", "XCFGSET", "XIDMPRECORD"]);
+const IGNORED = new Set(["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT"]);
 const SPECIAL = new Set(["FLUSHALL", "FUNCTION", "MOVE", "EVAL", "EVALSHA"]);
 /** Commands whose first argument is not a key. */
 const FIRST_KEY: ReadonlyMap<string, number> = new Map([

@@ -7,6 +7,7 @@ import {
   type RdbEntry,
   type RdbGroup,
   type RdbHash,
+  type RdbIdempotence,
   type RdbPending,
   type RdbStream,
   type RdbStreamState,
@@ -94,13 +95,15 @@ export function* inPieces<Item>(
 
 /**
  * The groups come first, because only RESTORE sets the times of consumers, or makes a deleted entry pending.
+ * Redis, whose `version` is 10, also gets the idempotent producers that way. It lacks FORCE, but has no limit
+ * on RESTORE.
  */
 function* commandsOfStream(
   key: Uint8Array,
   open: () => RdbStream,
   version: RdbVersion,
 ): Generator<Words, void> {
-  const { lastId, entriesAdded, maxDeletedId, groups } = stateOf(open());
+  const { lastId, entriesAdded, maxDeletedId, groups, idempotence } = stateOf(open());
   const { claimed, trimmed } = claimedEntries(groups, open);
   const restored = groups.map((group) => ({
     ...group,
@@ -111,13 +114,20 @@ function* commandsOfStream(
   }));
   // From Redis 8.10 on, no group may have read more entries than were added. XSETID corrects the count.
   const read = groups.reduce((most, { entriesRead }) => Math.max(most, entriesRead), 0);
-  const state = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: read, groups: restored };
+  const state = {
+    lastId: MIN_ID,
+    maxDeletedId: MIN_ID,
+    entriesAdded: read,
+    groups: restored,
+    ...(version === 10 && { idempotence }),
+  };
   yield wordsOf(
     "RESTORE",
     key,
     0,
     resultOf(encodePayload({ type: "stream", elements: [], state: () => state }, version)),
   );
+  if (idempotence !== undefined && version !== 10) yield* producerCommands(key, idempotence);
   for (const id of trimmed) yield wordsOf("XADD", key, formatId(id), "", "");
   let length = 0;
   for (const command of entryCommands(key, open().elements)) {
@@ -145,6 +155,17 @@ function* commandsOfStream(
 
 export function* entryCommands(key: Uint8Array, entries: Iterable<RdbEntry>): Generator<Words, void> {
   for (const { id, fields } of entries) yield wordsOf("XADD", key, formatId(id)).concat(fields);
+}
+
+/**
+ * For Flotilla. The commands may be repeated. They leave out the counts of earlier messages and duplicates.
+ */
+export function* producerCommands(key: Uint8Array, idempotence: RdbIdempotence): Generator<Words, void> {
+  const { durationSeconds, recordsMax, producers } = idempotence;
+  yield wordsOf("XCFGSET", key, "IDMP-DURATION", durationSeconds, "IDMP-MAXSIZE", recordsMax);
+  for (const { name: producer, records } of producers)
+    for (const { name, id } of records)
+      yield wordsOf("XIDMPRECORD", key, producer, name, formatId(id), "FORCE");
 }
 
 /** Whether a stream has too many pending entries for RESTORE. */

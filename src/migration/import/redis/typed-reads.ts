@@ -13,8 +13,10 @@ import type { Clock } from "../../../env/env.ts";
 import { nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { uncheckedDocument } from "../../../redis/rdb/module-codec.ts";
+import { checkedIdempotence } from "../../../redis/rdb/stream-reader.ts";
 import type { RdbGroup, RdbPending, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
 import { type Run, scanned, withDeadlines } from "../../export/read-collection.ts";
+import { settingsOf } from "../../export/read-stream.ts";
 import { isUnknownCommand } from "../../index-info.ts";
 import { type Collection, Refusal } from "../../items.ts";
 import { wordsOf } from "../follow/units.ts";
@@ -143,11 +145,18 @@ class KeyReader {
     const groups = await this.groups();
     const info = await this.run("XINFO", "STREAM", this.#key);
     const deleted = fieldOf(link, info, "max-deleted-entry-id");
+    const numberOf = (name: string): number | undefined => {
+      const value = fieldOf(link, info, name);
+      return value === undefined ? undefined : this.#number(value);
+    };
+    const settings = settingsOf(numberOf);
     const state = {
       lastId: this.#id(fieldOf(link, info, "last-generated-id")),
       maxDeletedId: deleted === undefined ? MIN_ID : this.#id(deleted),
       entriesAdded: this.#number(fieldOf(link, info, "entries-added") ?? fieldOf(link, info, "length")),
       groups,
+      idempotence: settings && checkedIdempotence({ ...settings, producers: [] }),
+      unreadRecords: numberOf("iids-tracked"),
     };
     return () => this.#streamPages(state);
   }

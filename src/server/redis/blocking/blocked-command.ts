@@ -93,11 +93,11 @@ export class BlockedCommand {
   }
 
   /** The attempt has found nothing. `reply` is borrowed. */
-  blocked({ order, timeoutMs }: Blocked, reply: Uint8Array): void {
+  blocked({ order, timeoutMs, retryMs = WAIT_RENEWAL_MS }: Blocked, reply: Uint8Array): void {
     if (!this.hasBlocked && timeoutMs > 0) this.#deadlineMs = this.#startedMs + timeoutMs;
     this.#timeoutReply = new Uint8Array(reply);
     this.#order = order;
-    this.#pause(WAIT_RENEWAL_MS);
+    this.#pause(retryMs);
   }
 
   /** The attempt has certainly taken nothing. The next one follows after `pauseMs`, or for a new leader. */

@@ -7,7 +7,6 @@ import { peerNamed, startPeer } from "../../../../test/support/server/redis-peer
 import { parseSyntax } from "../../../redis/syntax.ts";
 import { COMMANDS } from "./command-table.ts";
 
-const NO_PRODUCERS = "a stream has no place for the recent messages of producers";
 const NO_SLOTS = "the cluster moves its shards itself";
 
 /** A command, a command with an option, or a whole group of commands. */
@@ -24,11 +23,6 @@ const LEFT_OUT_BY_SERVER: Readonly<Record<string, typeof LEFT_OUT>> = {
     "group array": "Flotilla lacks the type",
     "group module": "Flotilla lacks vector sets",
     trimslots: NO_SLOTS,
-    xcfgset: NO_PRODUCERS,
-    xidmprecord: NO_PRODUCERS,
-    "xadd IDMP": NO_PRODUCERS,
-    "xadd IDMPAUTO": NO_PRODUCERS,
-    "xreadgroup CLAIM": "pending entries have no index by time, which a blocked reader would need",
   },
   "Valkey 9.1": { ...LEFT_OUT, "cluster|flushslot": NO_SLOTS },
 };

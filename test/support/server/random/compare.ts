@@ -16,7 +16,7 @@ export interface Pair {
 const SHOWN = 25;
 /** What two servers may disagree on, by the names of the commands. */
 const NORMALIZERS: readonly (readonly [names: RegExp, normalize: (reply: string) => string])[] = [
-  [/^(XINFO|XPENDING)$/, withoutTimes],
+  [/^(XINFO|XPENDING|CLAIM)$/, withoutTimes],
   // Of a long time to live, only the number of digits is compared.
   [/^HP?TTL$/, (reply) => reply.replace(/(?<=\n:)\d{6,}/g, (digits) => "9".repeat(digits.length))],
   // Flotilla repeats at most 128 bytes of an unknown argument, and only valid UTF-8.
