@@ -15,6 +15,7 @@ import {
 } from "../../../../test/support/server/random/newer-commands.ts";
 import { SORT_SHAPES } from "../../../../test/support/server/random/sort.ts";
 import { LEX_SHAPES, SORTED_SET_SHAPES } from "../../../../test/support/server/random/sorted-sets.ts";
+import { producerPipelines } from "../../../../test/support/server/random/stream-options.ts";
 import { streamPipelines } from "../../../../test/support/server/random/streams.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { OWN_CASES, REDIS_CASES, type TextCase } from "../../../../test/support/server/redis-cases.ts";
@@ -80,6 +81,7 @@ test("every command has a case", async () => {
     valkeyPipelines,
     redis8StringPipelines,
     referencePipelines(),
+    producerPipelines(),
   ].flatMap((next) => Array.from({ length: 200 }, () => next(random)).flat());
   const compared = [
     HASH_SHAPES,
