@@ -46,11 +46,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     names: ["CLIENT CAPA", "CLUSTERSCAN", "COMMANDLOG", "SCRIPT SHOW"],
     advice: "Use `SCAN` instead of `CLUSTERSCAN`, and `SLOWLOG` instead of `COMMANDLOG`.",
   },
-  "Idempotent stream producers": {
-    names: ["XCFGSET", "XIDMPRECORD"],
-    advice:
-      "To prevent duplicates, give `XADD` an explicit id. A stream refuses an id that it has already used.",
-  },
   Arrays: {
     names: named(
       "AR",

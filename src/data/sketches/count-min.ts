@@ -91,7 +91,11 @@ export class CountMin extends Sketch implements CountMinHeader {
         const counters = wordsOf(sketch.bits.read(start, offset));
         const factor = Number(weight);
         this.collection.work.chargeBytes(counters.byteLength);
-        for (let at = 0; at < sums.length; at++) sums[at]! += counters[at]! * factor;
+        for (let at = 0; at < sums.length; at++) {
+          const product = counters[at]! * factor;
+          sums[at]! += product;
+          if (!Number.isSafeInteger(product) || !Number.isSafeInteger(sums[at])) return false;
+        }
       }
       if (sums.some((sum) => sum < 0 || sum > COUNTER_MAX)) return false;
       this.bits.write(start, new Uint8Array(new Uint32Array(sums).buffer));

@@ -16,7 +16,7 @@ export const MOVES_MAX = 65_535;
 export const EXPANSION_MAX = 32_768;
 /** The defaults of Redis. */
 export const DEFAULT_CUCKOO = { bucketSize: 2, moves: 20, expansion: 1 } as const;
-const SUBFILTERS_MAX = 1024;
+const SUBFILTERS_MAX = 256;
 /** A deletion compacts only a filter with at most this many items, because that moves them all at once. */
 const COMPACTED_ITEMS_MAX = 10_000;
 const EMPTY = 0;
@@ -94,7 +94,7 @@ export class CuckooFilter extends Sketch {
       if (!isValidCuckoo({ ...settings, subfilters: settings.subfilters + 1 })) return "cannotGrow";
       this.#resize(1);
     }
-    settings.items++;
+    settings.items = raised(settings.items);
     return "added";
   }
 
@@ -106,7 +106,8 @@ export class CuckooFilter extends Sketch {
     if (offset === undefined) return false;
     this.#put(offset, EMPTY);
     settings.items = Math.max(0, settings.items - 1);
-    const isSparse = ++settings.deletions > 0.1 * settings.items;
+    settings.deletions = raised(settings.deletions);
+    const isSparse = settings.deletions > 0.1 * settings.items;
     if (isSparse && settings.subfilters > 1 && settings.items <= COMPACTED_ITEMS_MAX) this.compact(false);
     return true;
   }
@@ -207,6 +208,11 @@ export class CuckooFilter extends Sketch {
     this.settings.subfilters += subfilters;
     this.#sections = sectionsOfCuckoo(this.settings);
   }
+}
+
+/** A loaded header may have any count. */
+function raised(count: number): number {
+  return Math.min(count + 1, Number.MAX_SAFE_INTEGER);
 }
 
 function otherIndexOf({ fingerprint, index }: Place): number {

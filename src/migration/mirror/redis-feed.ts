@@ -33,7 +33,7 @@ interface Primary {
 /** The commands that may change keys without a notification, and the type of those keys. */
 const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^(flushall|flushdb|swapdb|sflush|flushslot|trimslots|replicaof|slaveof)$/, ALL_KEYS],
-  [/^x(ack|ackdel|delex|nack|claim|autoclaim|readgroup)$/, "stream"],
+  [/^x(ack|ackdel|delex|nack|claim|autoclaim|readgroup|cfgset|idmprecord)$/, "stream"],
   [/^bf\.(add|madd|insert|reserve|loadchunk)$/, "MBbloom--"],
   [/^cf\.(add|addnx|insert|insertnx|reserve|loadchunk|del|compact)$/, "MBbloomCF"],
   [/^cms\.(init|incrby|merge)/, "CMSk-TYPE"],

@@ -10,6 +10,8 @@ import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
 import { CREATING, fail, IN_BATCHES, READING, WRITING } from "./module-parts.ts";
 
 const DEFAULTS = { width: 8, depth: 7, decay: 0.9 } as const;
+/** An item must fit into a chunk of SCANDUMP. */
+const ITEM_BYTES_MAX = 4 * 1024 * 1024;
 const INCREMENT_MAX = 100_000;
 const BAD_INCREMENT =
   "TopK: increment must be an integer greater or equal to 0 and smaller or equal to 100,000";
@@ -125,6 +127,8 @@ function adding(width: 1 | 2): Execute {
       const value = width === 1 ? 1 : (parseCount(args[3 + 2 * at]!) ?? -1);
       return value >= 0 && value <= INCREMENT_MAX ? value : fail(BAD_INCREMENT);
     });
+    if (args.some(({ length }) => length > ITEM_BYTES_MAX))
+      fail(`ERR an item of a Top-K list may have at most ${ITEM_BYTES_MAX} bytes`);
     const displaced = increments.map((value, at) => list.add(args[2 + width * at]!, value, node.random));
     list.save("topk.add");
     reply.arrayHeader(displaced.length);

@@ -22,8 +22,9 @@ const DIVISIBLE = new Map<string, readonly [head: number, step: number, itemsMax
   ),
   ...["HSET", "HMSET", "ZADD"].map((name) => [name, [2, 2]] as const),
   ["MSET", [1, 2]],
-  ["BF.MADD", [2, 1, FILTER_ITEMS_MAX]],
-  ["BF.INSERT", [3, 1, FILTER_ITEMS_MAX]],
+  ...["BF.MADD", "TOPK.ADD", "TDIGEST.ADD"].map((name) => [name, [2, 1, FILTER_ITEMS_MAX]] as const),
+  ...["CMS.INCRBY", "TOPK.INCRBY"].map((name) => [name, [2, 2, FILTER_ITEMS_MAX]] as const),
+  ...["BF.INSERT", "CF.INSERT", "CF.INSERTNX"].map((name) => [name, [3, 1, FILTER_ITEMS_MAX]] as const),
 ]);
 const ZADD_OPTIONS = ["NX", "XX", "GT", "LT", "CH", "INCR"];
 const TRIMMING_FLAGS = ["NOMKSTREAM", "DELREF", "ACKED"];
@@ -165,7 +166,7 @@ function divided(name: string, args: Words): readonly Words[] {
   )
     return [args];
   while (name === "ZADD" && ZADD_OPTIONS.includes(upper(args[head]))) head++;
-  while (name === "BF.INSERT" && head < args.length && upper(args[head - 1]) !== "ITEMS") head++;
+  while (name.includes(".INSERT") && head < args.length && upper(args[head - 1]) !== "ITEMS") head++;
   if (head >= args.length) return [args];
   const starts = Array.from(
     { length: Math.ceil((args.length - head) / step) },

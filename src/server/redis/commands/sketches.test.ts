@@ -53,6 +53,31 @@ test("count-min sketches of 4 GB take the space of their items, and merge by tho
   expect(await call<number>("MEMORY", "USAGE", "{m}a")).toBeLessThan(10_000);
 });
 
+test("a merge whose weights are too large for exact sums fails", async () => {
+  await call("CMS.INITBYDIM", "weighted", 10, 2);
+  await call("CMS.INCRBY", "weighted", "x", 1);
+  const weights = ["1152921504606846977", "-1152921504606846976"];
+  await expect(
+    call("CMS.MERGE", "weighted", 2, "weighted", "weighted", "WEIGHTS", ...weights),
+  ).rejects.toThrow("overflow");
+});
+
+test("a cuckoo filter with the highest number of items stays readable", async () => {
+  await call("CF.ADD", "{o}a", "x");
+  const [, header] = await client.commandBytes<[number, Uint8Array]>(["CF.SCANDUMP", "{o}a", 0]);
+  const changed = Buffer.from(header);
+  for (const at of [0, 16]) changed.writeBigUInt64LE(BigInt(Number.MAX_SAFE_INTEGER), at);
+  await call("CF.LOADCHUNK", "{o}b", 1, changed);
+  for (const name of ["CF.ADD", "CF.DEL", "CF.ADD", "CF.EXISTS"])
+    expect(await call(name, "{o}b", "y")).toBeTruthy();
+});
+
+test("a Top-K list refuses an item that no chunk could hold", async () => {
+  await call("TOPK.RESERVE", "long", 1);
+  await expect(call("TOPK.ADD", "long", "a", "x".repeat(8 * 1024 * 1024))).rejects.toThrow("at most");
+  expect(await call("TOPK.LIST", "long")).toEqual([]);
+});
+
 test("a Top-K list finds the frequent items among many rare ones", async () => {
   const frequent = itemsOf(10, "frequent");
   await call("TOPK.RESERVE", "topk", 10, 100, 5, 0.9);
