@@ -113,6 +113,7 @@ export const KEY_TYPE_ROWS = {
   cms: chunked(9, "CMSk-TYPE", ["count-min sketch", "count-min sketches"], "CMS.INFO"),
   topk: chunked(10, "TopK-TYPE", ["Top-K list", "Top-K lists"], "TOPK.INFO"),
   tdigest: chunked(11, "TDIS-TYPE", ["t-digest", "t-digests"], "TDIGEST.INFO"),
+  timeseries: chunked(12, "TSDB-TYPE", ["time series", "time series"], "TS.INFO"),
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;

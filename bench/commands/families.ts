@@ -4,6 +4,7 @@ import { MODULE_FAMILIES } from "./module-cases.ts";
 import type { Family } from "./redis-groups.ts";
 import { KEYSPACE_FAMILIES, SERVER_FAMILIES } from "./server-cases.ts";
 import { STRING_FAMILIES } from "./string-cases.ts";
+import { TIME_SERIES_FAMILIES } from "./time-series-cases.ts";
 
 /** The families with many deleted keys come late, because their tombstones outlive them. */
 export const FAMILIES: readonly Family[] = [
@@ -12,6 +13,7 @@ export const FAMILIES: readonly Family[] = [
   ...COLLECTION_FAMILIES,
   ...KEYSPACE_FAMILIES,
   ...MODULE_FAMILIES,
+  ...TIME_SERIES_FAMILIES,
 ];
 
 /** Why commands have no case. The commands that a node refuses need no reason. */

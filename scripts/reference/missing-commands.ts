@@ -62,12 +62,4 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     advice:
       "Flotilla cannot load modules. To add your own commands, write Lua functions for `FUNCTION LOAD`.",
   },
-  "Time series (TS.*)": {
-    names: named(
-      "TS.",
-      "ADD ALTER CREATE CREATERULE DECRBY DEL DELETERULE GET INCRBY INFO MADD MGET MRANGE MREVRANGE " +
-        "QUERYINDEX RANGE REVRANGE",
-    ),
-    advice: "Use a stream, or a sorted set whose scores are timestamps.",
-  },
 };

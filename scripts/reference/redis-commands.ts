@@ -43,6 +43,10 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
   cms: ["Count-min sketches", SKETCHES],
   topk: ["Top-K lists", SKETCHES],
   tdigest: ["T-digests", SKETCHES],
+  timeseries: [
+    "Time series",
+    "[Time series](time-series.md) describes their limits, and the differences that concern all these commands.",
+  ],
   search: ["Search", "[Search](../search.md) describes indexes, queries and their limits."],
   transactions: ["Transactions", "See also [transactions](../scripts.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../scripts.md#scripts) in the manual."],

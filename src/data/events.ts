@@ -4,6 +4,7 @@
  * contain its event.
  */
 import type { KeyType } from "../../protocol/key-types.ts";
+import { TIME_SERIES_EVENTS } from "./time-series/events.ts";
 
 interface EventRow {
   /**
@@ -135,6 +136,7 @@ const EVENTS = {
   "tdigest.merge": { type: "tdigest", class: undefined },
   "tdigest.reset": { type: "tdigest", class: undefined },
   "tdigest.loadchunk": { type: "tdigest", class: undefined },
+  ...TIME_SERIES_EVENTS,
   /** Precedes a `json.del` that deletes its key only because the document has become empty. */
   "json.emptied": { type: "json", class: undefined },
 

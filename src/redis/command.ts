@@ -205,6 +205,7 @@ export const CATEGORIES = [
   "cms",
   "topk",
   "tdigest",
+  "timeseries",
   "search",
 ] as const;
 export type CommandCategory = (typeof CATEGORIES)[number];

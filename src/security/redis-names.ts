@@ -4,7 +4,7 @@
  */
 const NAMES: ReadonlySet<string> = new Set(
   `
-  @search @timeseries
+  @search
   @blocking @geo @hash @hyperloglog @list @set @sortedset @stream acl|genpass acl|load acl|save bgrewriteaof
   bgsave blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client|caching client|getredir
   client|tracking client|trackinginfo client|unblock command|getkeysandflags debug failover fcall fcall_ro

@@ -14,6 +14,7 @@ const KEYS = ["{t}a", "{t}b"] as const;
 /** The commands that a sample needs before it on its connection. */
 const BEFORE: Readonly<Record<string, readonly Word[][]>> = {
   ...Object.fromEntries(Object.keys(CREATING_COMMANDS).map((name) => [name, [["DEL", KEYS[0]]]])),
+  "ts.deleterule": [["TS.CREATERULE", KEYS[0], KEYS[1], "AGGREGATION", "sum", "10"]],
   exec: [["MULTI"]],
   discard: [["MULTI"]],
   "client|caching": [["CLIENT", "TRACKING", "ON", "OPTIN"]],

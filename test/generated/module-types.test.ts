@@ -45,7 +45,11 @@ describe.each(Object.keys(MODULE_SAMPLES) as ChunkedType[])("%s", (type) => {
   const { redisName, number, infoCommand } = KEY_TYPE_ROWS[type];
   const filling = (key: string) => [["DEL", key], ...create(key, "7"), ...add(key, ELEMENTS)];
   const contentOf = (key: string) => run(read(key));
-  const dump = (key: string) => client.commandBytes<Uint8Array>(["DUMP", key]);
+  /** A payload may contain the name of its key. */
+  const dump = async (key: string) => {
+    await run([["COPY", key, "dumped", "REPLACE"]]);
+    return client.commandBytes<Uint8Array>(["DUMP", "dumped"]);
+  };
   const [near, far] = keyPerShard(2, type) as [string, string];
 
   test.each([

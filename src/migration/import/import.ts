@@ -11,7 +11,8 @@ import { Client } from "../../client/cluster-client.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { CHUNK_CODECS } from "../../redis/rdb/chunk-codecs.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
-import { HEADER_ITERATOR, isChunked, RDB_TYPE } from "../../redis/rdb/value.ts";
+import { decodeHead } from "../../redis/rdb/time-series-head.ts";
+import { HEADER_ITERATOR, headerIn, isChunked, RDB_TYPE } from "../../redis/rdb/value.ts";
 import { field } from "../export/read-stream.ts";
 import { askerOf, describeIndex } from "../index-info.ts";
 import { type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
@@ -180,13 +181,29 @@ class Importer {
   async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
     if (value.type === "payload" && this.#excludes(typeOfPayload(value))) return;
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
-    if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
+    const isPrefixed = this.#options.keyPrefix !== undefined;
+    // The header of a time series tells whether it loses rules.
+    if (
+      value.type === "payload" &&
+      value.payload.length <= PAYLOAD_BYTES_MAX &&
+      !(isPrefixed && typeOfPayload(value) === "timeseries")
+    )
       return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
     const parts = withLiveFields(value, this.#job.env.clock.wallMs());
     const chunks = chunksOf({ type: "parts", parts }, this.#limits);
     try {
       const first = (await chunks.next()).value as Chunk;
       if (this.#excludes(first.type)) return;
+      if (
+        isPrefixed &&
+        first.type === "timeseries" &&
+        decodeHead(headerIn(first.elements[0])).rules.length > 0
+      )
+        this.#job.omissions.add(
+          "altered",
+          { ...item, keyspace: destination.name },
+          "--key-prefix drops its compaction rules",
+        );
       const payload =
         first.isLast && first.bytes <= VALUE_BYTES_MAX && declaredBytesOf(first) <= PAYLOAD_BYTES_MAX
           ? resultOf(encodePayload(first, 11))

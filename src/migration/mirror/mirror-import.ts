@@ -45,6 +45,7 @@ export async function mirrorImport(
   const open: OpenSides = async (attempt, backlog, resources) => {
     if (await source.haveSlotsMoved()) throw slotsMoved();
     const redis = resources.use(await RedisStore.open(attempt, source));
+    redis.readsRules = true;
     const feed = await RedisFeed.open(attempt, redis, backlog, resources);
     if (target.state === undefined) await mark(job, target, source, start, options);
     const copy = new ClusterStore(attempt, client);

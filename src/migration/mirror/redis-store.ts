@@ -2,20 +2,30 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource } from "../../redis/rdb/byte-source.ts";
 import { FileSource } from "../../redis/rdb/file-source.ts";
-import type { RdbGroup } from "../../redis/rdb/value.ts";
+import type { RdbChunks, RdbGroup } from "../../redis/rdb/value.ts";
 import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import type { Source } from "../import/follow/source.ts";
 import { upper, type Words } from "../import/follow/units.ts";
 import { errorOfKey, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Databases, noteDenial } from "../import/redis/databases.ts";
+import { keyspaceOf } from "../import/redis/found-items.ts";
 import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
 import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
+import { withRules } from "../import/redis/series-rules.ts";
 import { type Caller, readByType, readGroups } from "../import/redis/typed-reads.ts";
 import { isUnknownCommand } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { Channel } from "./channel.ts";
-import { askForKeys, baseMsOf, deadlineOf, type Found, type Store, storedKeyOf } from "./store.ts";
+import {
+  askForKeys,
+  baseMsOf,
+  deadlineOf,
+  type Found,
+  type Store,
+  type StoredKey,
+  storedKeyOf,
+} from "./store.ts";
 
 /** Redis serves no other client while it collects the keys of a page. */
 const PAGE_KEYS = "500";
@@ -27,6 +37,8 @@ export class RedisStore implements Store {
   readonly facts: ServerFacts;
   /** By primary. */
   readonly channels: readonly Channel[];
+  /** Only for a source: TS.INFO makes Redis delete the rules whose partners have not arrived yet. */
+  readsRules = false;
   readonly #job: Job;
   /** Large payloads have their own connections, so that small ones do not wait behind them. */
   readonly #largeChannels: readonly Channel[];
@@ -150,12 +162,23 @@ export class RedisStore implements Store {
         payload instanceof SpooledReply
           ? storedKeyOf(new FileSource(payload.file, 0, payload.length), undefined, time, baseMs)
           : storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+      if (typeof found === "object" && "open" in found) return this.complete(database, key, found);
       if (typeof found !== "number") return found;
       problem = unknownType(found).message;
     }
     const value = await readByType(this.#callerOf(channel, database), this.#job.env.clock, key, problem);
     if (value === undefined || value instanceof Refusal) return value;
     return { ...value, deadlineMs: deadlineOf(time, baseMs), bytes: 0 };
+  }
+
+  complete(database: number, key: Uint8Array, found: StoredKey): StoredKey | Promise<StoredKey> {
+    if (!this.readsRules || !found.isSeries || !("open" in found)) return found;
+    const { link, call } = this.#callerOf(this.channels[this.source.primaryOf(key)]!, database);
+    return call("TS.INFO", key).then((info) => {
+      const subject = { keyspace: keyspaceOf(database), key };
+      const open = withRules(this.#job, subject, [link, info], found.open as () => RdbChunks);
+      return open === undefined ? found : { ...found, payload: undefined, open };
+    });
   }
 
   /** Throws `Refusal`. */

@@ -6,7 +6,7 @@ import { openValue } from "../../redis/rdb/found-value.ts";
 import type { RdbValue } from "../../redis/rdb/value.ts";
 import { DEADLINE_MS_MAX } from "../difference.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
-import { findInPayload, NO_KEY } from "../import/redis/database-scan.ts";
+import { findInPayload, isSeries, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Collection, Refusal } from "../items.ts";
 
 export interface Store {
@@ -28,6 +28,8 @@ export interface Store {
   ask(database: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]>;
   /** Reads a key of any size. The result is valid until the next call. */
   readLarge(database: number, key: Uint8Array): Promise<Found>;
+  /** Adds to keys of `readSmall` what their payloads lack. */
+  complete?(database: number, key: Uint8Array, found: StoredKey): StoredKey | Promise<StoredKey>;
   /** The code of the function libraries, by `nameOfBytes` of their names. */
   libraries(): Promise<ReadonlyMap<string, Uint8Array>>;
   /** Keeps a server from closing idle connections. */
@@ -46,6 +48,7 @@ export type StoredKey = {
   readonly deadlineMs: number | undefined;
   /** The length of the payload, or an estimate. */
   readonly bytes: number;
+  readonly isSeries?: boolean;
   /** The result of DUMP, if it is in memory. */
   readonly payload?: Uint8Array | undefined;
 } & ({ open(): RdbValue } | { pages(): AsyncIterable<Collection> });
@@ -78,12 +81,19 @@ export async function readSmall(
 ): Promise<(Found | typeof TOO_LARGE)[]> {
   const replies = await askForKeys(store, (commands) => store.ask(database, keys, commands));
   const baseMs = baseMsOf(store, clock);
-  return replies.map(([payload, time]) => {
+  const all = replies.map(([payload, time]) => {
     if (payload === null) return undefined;
     if (!(payload instanceof Uint8Array)) return TOO_LARGE;
     const found = storedKeyOf(new ArraySource(payload), payload, time, baseMs);
     return typeof found === "number" ? TOO_LARGE : found;
   });
+  return Promise.all(
+    all.map((found, at) =>
+      typeof found === "object" && "open" in found
+        ? (store.complete?.(database, keys[at]!, found) ?? found)
+        : found,
+    ),
+  );
 }
 
 /** Returns the payload and the expiry time of each key. `ask` sends commands as `Store.ask` does. */
@@ -116,6 +126,7 @@ export function storedKeyOf(
   return {
     deadlineMs: deadlineOf(time, baseMs),
     bytes: source.remaining,
+    isSeries: isSeries(found),
     payload,
     open: () => openValue(found),
   };

@@ -28,6 +28,7 @@ import { STREAM_READ_COMMANDS } from "./stream-reads.ts";
 import { STREAM_RELEASE_COMMANDS } from "./stream-release.ts";
 import { STREAM_COMMANDS } from "./streams.ts";
 import { T_DIGEST_COMMANDS } from "./t-digests.ts";
+import { TIME_SERIES_COMMANDS } from "./time-series.ts";
 import { TOP_K_COMMANDS } from "./top-k.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
@@ -36,6 +37,7 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...COUNT_MIN_COMMANDS,
   ...TOP_K_COMMANDS,
   ...T_DIGEST_COMMANDS,
+  ...TIME_SERIES_COMMANDS,
   ...HASH_COMMANDS,
   ...FIELD_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,

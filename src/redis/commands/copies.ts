@@ -2,6 +2,7 @@ import { DATABASES } from "../../../protocol/databases.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
 import { noteRead } from "../../data/note-read.ts";
+import { renameLinks, unlinkCopy } from "../../data/time-series/links.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -103,6 +104,7 @@ function copy(transaction: Transaction, args: Arguments, reply: Reply, environme
   if (copies) {
     noteRead(transaction, from);
     copyKey(transaction, from, to);
+    unlinkCopy(transaction, to);
   }
   reply.integer(Number(copies));
 }
@@ -112,6 +114,7 @@ function rename(transaction: Transaction, from: Uint8Array, to: Uint8Array, repl
   const isTaken = transaction.get(to) !== undefined;
   if (transaction.get(from) === undefined) throw new CommandError(NO_SUCH_KEY);
   if (equalBytes(from, to) || (isTaken && !replaces)) return false;
+  renameLinks(transaction, from, to);
   renameKey(transaction, from, to);
   return true;
 }

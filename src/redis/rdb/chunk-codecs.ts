@@ -7,6 +7,7 @@ import { COUNT_MIN_CODEC } from "./count-min-codec.ts";
 import { CUCKOO_CODEC } from "./cuckoo-codec.ts";
 import { FILTER_CODEC } from "./filter-codec.ts";
 import { T_DIGEST_CODEC } from "./t-digest-codec.ts";
+import { TIME_SERIES_CODEC } from "./time-series-codec.ts";
 import { TOP_K_CODEC } from "./top-k-codec.ts";
 import { HEADER_ITERATOR, headerIn, type RdbChunks, type ValueChunk } from "./value.ts";
 
@@ -16,6 +17,7 @@ export const CHUNK_CODECS: Readonly<Record<ChunkedType, ChunkCodec>> = {
   cms: COUNT_MIN_CODEC,
   topk: TOP_K_CODEC,
   tdigest: T_DIGEST_CODEC,
+  timeseries: TIME_SERIES_CODEC,
 };
 
 /** Throws `CommandError` if the value has more than `bytesMax` bytes in RDB. */

@@ -1,9 +1,10 @@
+import type { SearchIndex } from "../../../protocol/client/search-indexes.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { compareBytes, prefixEnd, startsWith } from "../../lib/bytes.ts";
-import type { Definition } from "../../search/definition.ts";
+import { type Definition, definitionOf } from "../../search/definition.ts";
 import {
   type Content,
   contentFor,
@@ -13,6 +14,7 @@ import {
   readDocument,
 } from "../../search/document.ts";
 import { passesFilter } from "../../search/index-filter.ts";
+import { isLabelIndex, readLabels } from "../../search/label-index.ts";
 import type { StoredKey } from "../../search/segment/segment.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import { unlessDamaged } from "../../storage/storage-error.ts";
@@ -44,13 +46,16 @@ export class Documents {
   readonly data: GroupData;
   readonly keyspace: KeyspaceId | undefined;
   readonly definition: Definition;
+  /** Whether the documents are the labels of time series. */
+  readonly areLabels: boolean;
   readonly #transaction: ReadTransaction;
   readonly #charge: Charge;
 
-  constructor(data: GroupData, keyspace: KeyspaceId | undefined, definition: Definition, charge: Charge) {
+  constructor(data: GroupData, index: SearchIndex, charge: Charge) {
     this.data = data;
-    this.keyspace = keyspace;
-    this.definition = definition;
+    this.keyspace = index.keyspace;
+    this.definition = definitionOf(index);
+    this.areLabels = isLabelIndex(index.id);
     this.#transaction = new ReadTransaction(data, UNMETERED);
     this.#charge = charge;
   }
@@ -67,6 +72,7 @@ export class Documents {
     const time = { index: 0, logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };
     this.#transaction.begin(shard, this.keyspace, time, undefined, 0, snapshot);
     this.#transaction.scope.isNoTouch = true;
+    if (this.areLabels) return readLabels(this.#transaction, key);
     return readDocument(this.#transaction, key, this.definition.type, this.#charge);
   }
 
@@ -102,9 +108,10 @@ export class Documents {
       DELETED_KEYS_MAX,
       snapshot,
     );
+    const type = this.areLabels ? "timeseries" : this.definition.type;
     const currentKey = (): Uint8Array => entry.key.slice(prefixBytesOf(this.keyspace));
     for (let [count, bytes] = [1, 0]; entry.next(); count++) {
-      if (typeOf(entry) === this.definition.type) keys.push({ shard, key: currentKey() });
+      if (typeOf(entry) === type) keys.push({ shard, key: currentKey() });
       bytes += storedBytesOf(entry);
       if (count === LISTED_KEYS_MAX || bytes >= LISTED_BYTES_MAX || entry.shouldYield)
         return { keys, next: before(keyAfter(currentKey())) };

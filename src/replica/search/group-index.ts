@@ -1,6 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import { mayChangeLabels } from "../../search/label-index.ts";
 import { SEGMENT_ROWS_MAX } from "../../search/segment/arrays.ts";
 import { Segment, type StoredKey } from "../../search/segment/segment.ts";
 import type { Job } from "../../time/background-work.ts";
@@ -85,6 +86,7 @@ export class GroupIndex {
 
   /** The key has a prefix of the index. Returns whether it is to be read again, and was not before. */
   noteChange(mutation: KeyMutation): boolean {
+    if (this.documents.areLabels && !mayChangeLabels(mutation, this.#revisionOf)) return false;
     return isBefore(mutation, this.frontier) && this.#mark(mutation);
   }
 
@@ -131,6 +133,15 @@ export class GroupIndex {
     this.#sparse.set(segment, row);
     this.#index(segment.storedKeyOf(row));
   }
+
+  readonly #revisionOf = (key: Uint8Array): number | undefined => {
+    const hash = this.segments[0]?.keys.hashOf(key, 0, key.length);
+    for (const segment of this.segments) {
+      const row = segment.find(key, hash!);
+      if (row >= 0) return segment.revisionOf(row);
+    }
+    return undefined;
+  };
 
   #mark({ key, shard }: StoredKey): boolean {
     const { size } = this.#changed;

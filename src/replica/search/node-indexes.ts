@@ -3,7 +3,6 @@ import type { GroupId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import type { Env } from "../../env/env.ts";
 import type { IndexMemory } from "../../memory/memory-shares.ts";
-import { definitionOf } from "../../search/definition.ts";
 import type { IndexFigures } from "../../search/results.ts";
 import { damageOf } from "../../storage/storage-error.ts";
 import { BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
@@ -97,8 +96,10 @@ export class NodeIndexes {
   readonly #background: BackgroundWork;
   readonly #groups = new Map<GroupData, Group>();
   readonly #prefixes = new IndexPrefixes();
-  /** The definitions that the groups and the prefixes follow. */
-  #definitions: readonly SearchIndex[] | undefined;
+  /** The definitions that the groups and the prefixes follow: the stored ones, and then the implicit ones. */
+  #definitions: readonly SearchIndex[] = [];
+  #stored: readonly SearchIndex[] | undefined;
+  readonly #implicit = new Map<string, SearchIndex>();
   /** The parts that are incomplete or need upkeep. Regular work visits only these, however many there are. */
   readonly #unsettled = new Set<Part>();
   readonly #indebted = new Set<Part>();
@@ -145,7 +146,7 @@ export class NodeIndexes {
   }
 
   get status(): SearchStatus | undefined {
-    const indexes = this.#deps.definitions()?.length ?? 0;
+    const indexes = (this.#deps.definitions()?.length ?? 0) + this.#implicit.size;
     if (indexes === 0) return undefined;
     let [building, missingBytes] = [0, 0];
     for (const part of this.#unsettled) {
@@ -162,18 +163,28 @@ export class NodeIndexes {
     };
   }
 
+  /** Keeps an index that has no stored definition, until the node stops. */
+  addImplicit(index: SearchIndex): void {
+    if (this.#implicit.has(index.id)) return;
+    this.#implicit.set(index.id, index);
+    this.follow(true);
+  }
+
   find(data: GroupData, id: string): Part | undefined {
-    if (!this.#groups.has(data) || this.#definitions !== this.#deps.definitions()) this.follow();
+    if (!this.#groups.has(data) || this.#stored !== this.#deps.definitions()) this.follow();
     return this.#groups.get(data)?.parts.get(id);
   }
 
   /** Creates and frees parts as the metadata and the replicas demand, and resumes the builds. */
-  follow(): void {
+  follow(hasNewImplicit = false): void {
     const { host, hasCaughtUp } = this.#deps;
     if (this.#isStopped) return;
-    const definitions = this.#deps.definitions();
+    const stored = this.#deps.definitions();
+    const hasChanged = hasNewImplicit || stored !== this.#stored;
+    this.#stored = stored;
+    if (hasChanged) this.#definitions = [...(stored ?? []), ...this.#implicit.values()];
     const hosted = new Map<GroupData, HostedReplica>();
-    for (const replica of definitions?.[0] === undefined ? [] : host.replicas)
+    for (const replica of this.#definitions.length === 0 ? [] : host.replicas)
       if (replica.hasData && replica.machine !== undefined) hosted.set(replica.machine.data, replica);
     for (const [data, { parts }] of this.#groups) {
       if (hosted.has(data)) continue;
@@ -181,12 +192,11 @@ export class NodeIndexes {
       data.listener = undefined;
       this.#groups.delete(data);
     }
-    if (definitions !== this.#definitions) {
-      this.#definitions = definitions;
-      const { added, removed } = this.#prefixes.replace(definitions ?? []);
+    if (hasChanged) {
+      const { added, removed } = this.#prefixes.replace(this.#definitions);
       for (const group of this.#groups.values()) {
         for (const id of removed) this.#drop(group.parts.get(id)!);
-        for (const stored of added) this.#addPart(group, stored);
+        for (const index of added) this.#addPart(group, index);
       }
     }
     for (const [data, replica] of hosted) if (!this.#groups.has(data)) this.#attach(data, replica);
@@ -244,7 +254,7 @@ export class NodeIndexes {
   #attach(data: GroupData, replica: HostedReplica): void {
     const group: Group = { replica, parts: new Map(), bytes: 0 };
     this.#groups.set(data, group);
-    for (const stored of this.#definitions!) this.#addPart(group, stored);
+    for (const stored of this.#definitions) this.#addPart(group, stored);
     // The mutation is passed in a variable, so that a write creates no closure.
     let changed: KeyMutation;
     const note = (id: string): void => {
@@ -272,12 +282,7 @@ export class NodeIndexes {
   #addPart(group: Group, stored: SearchIndex): void {
     const { settings } = this;
     const { replica } = group;
-    const documents = new Documents(
-      replica.machine!.data,
-      stored.keyspace,
-      definitionOf(stored),
-      settings.charge,
-    );
+    const documents = new Documents(replica.machine!.data, stored, settings.charge);
     const index = new GroupIndex(documents, settings, () => replica.logTimeMs);
     const state = {
       generation: 0,

@@ -14,6 +14,7 @@ import type { Search } from "../../../protocol/client/search-messages.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
 import { USE } from "../../memory/uses.ts";
+import { isLabelIndex, labelIndexOf } from "../../search/label-index.ts";
 import { encodePart } from "../../search/results.ts";
 import { decodeTask } from "../../search/tasks.ts";
 import type { ReadTime } from "../read/read-transaction.ts";
@@ -65,6 +66,7 @@ export class Searches {
     if (search === undefined) {
       const { end } = data.shards;
       if (request.shardEnd > end) return responseOf(encodePart({ state: "split", end }));
+      if (isLabelIndex(request.index)) this.indexes.addImplicit(labelIndexOf(request.keyspace));
       const part = this.indexes.find(data, request.index);
       if (part === undefined || part.stored.keyspace !== request.keyspace)
         return responseOf(encodePart({ state: "unknown" }));

@@ -17,6 +17,7 @@ import { applyIndexCommand, dropIndexes, isIndexCommand } from "./index-commands
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
 import { missingOptions } from "./missing-commands.ts";
+import { possibleSettings } from "./series-defaults.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
 import { type Database, expectDatabase, OVERSIZED, type Target } from "./target.ts";
 import { ATOMIC_KEYS_MAX } from "./unit-reader.ts";
@@ -84,7 +85,10 @@ export class Applier {
       doubts.add("deadlines");
     const named = this.#namedKeys;
     if (named.size === NAMED_KEYS_MAX) return;
-    const difference = possibleDifference(write) ?? possibleLoss(write, this.#source.filterDefaults);
+    const difference =
+      possibleDifference(write) ??
+      possibleLoss(write, this.#source.filterDefaults) ??
+      (this.#source.hasSeriesDefaults ? undefined : possibleSettings(write));
     if (difference === undefined) return;
     const key = `${database} ${nameOfBytes(write.args[1]!)}`;
     if (named.has(key)) return;
@@ -261,6 +265,17 @@ export class Applier {
     const [newKey, to] = destinationOf(write, unit.database);
     const database = await this.#databaseOf(unit);
     const destination = await this.#databaseOf({ ...unit, database: to });
+    const info =
+      name === "RENAME"
+        ? await database.client
+            .command<{ sourceKey: unknown; rules: object }>(["TS.INFO", key])
+            .catch(() => undefined)
+        : undefined;
+    if (info !== undefined && (info.sourceKey !== null || Object.keys(info.rules).length > 0))
+      this.#target.omit(
+        "altered",
+        `${describeWrite(write, unit.database)} is too large to keep the compaction rules; create them again`,
+      );
     await applying(unit, async () => {
       for await (const pieces of piecesOfCopy(this.#job, this.#target, database, key, newKey))
         await this.#applyLane(

@@ -32,7 +32,9 @@ export function keyFinderOf(commands: readonly CommandInfo[]): KeyFinder {
     const specs = own?.length === 0 ? byName.get(`${name}|${upper(args[1])}`) : own;
     const keys: Uint8Array[] = [];
     for (const spec of specs ?? []) if (spec !== undefined) findKeys(spec, args, keys);
-    return keys.length === 0 ? undefined : { keys, usesOthers: specs!.includes(undefined) };
+    if (keys.length === 0) return undefined;
+    // A new rule may depend on the deletion of an earlier partner.
+    return { keys, usesOthers: specs!.includes(undefined) || name === "TS.CREATERULE" };
   };
 }
 

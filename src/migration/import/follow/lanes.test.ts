@@ -34,3 +34,12 @@ test("only the units that share keys with a unit across groups go with it", () =
     ["e2 e3"],
   ]);
 });
+
+test("the writes that a compaction rule may connect share a lane", () => {
+  const units = ["TS.ADD a0", "SET b0", "COPY c1", "TS.DEL d2", "SET e1"].map((line): Unit => {
+    const [name, key] = line.split(" ") as [string, string];
+    return { kind: "keys", primary: 0, database: 0, writes: [{ name, args: [], keys: wordsOf(key), id: 0 }] };
+  });
+  const found = lanesOf(units, { shardOf: (key) => key[1]!, groupOf: (shard) => shard });
+  expect(found.map((lane) => lane.map((unit) => units.indexOf(unit)))).toEqual([[0, 2, 3], [1], [4]]);
+});

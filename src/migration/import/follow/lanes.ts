@@ -11,6 +11,14 @@ export interface Placement {
   groupOf(shard: number): number;
 }
 
+/**
+ * A compaction rule writes a key that its command does not name. So these writes count as having a common
+ * key.
+ */
+const MEETS_RULES = /^(TS\.|RENAME$|COPY$)/;
+/** No key has this name. */
+const ALL_SERIES = "\u0100";
+
 /** Units that are connected by common keys. */
 interface Component {
   parent: Component | undefined;
@@ -24,13 +32,14 @@ interface Component {
  * it shares keys with.
  */
 export function lanesOf(units: readonly Unit[], { shardOf, groupOf }: Placement): Unit[][] {
+  const hasSeries = units.some(({ writes }) => writes.some(({ name }) => name.startsWith("TS.")));
   const components = units.map(({ writes }): Component => {
     const component = { parent: undefined, lowestShard: Number.POSITIVE_INFINITY, highestShard: -1 };
     for (const { keys } of writes) for (const key of keys) widen(component, shardOf(key));
     return component;
   });
-  if (components.some(({ lowestShard, highestShard }) => lowestShard < highestShard))
-    connect(units, components);
+  if (hasSeries || components.some(({ lowestShard, highestShard }) => lowestShard < highestShard))
+    connect(units, components, hasSeries);
   const lanes = Map.groupBy(units, (_, at) => {
     const { lowestShard, highestShard } = rootOf(components[at]!);
     if (lowestShard === highestShard) return lowestShard;
@@ -39,10 +48,12 @@ export function lanesOf(units: readonly Unit[], { shardOf, groupOf }: Placement)
   return [...lanes.values()];
 }
 
-function connect(units: readonly Unit[], components: readonly Component[]): void {
+function connect(units: readonly Unit[], components: readonly Component[], hasSeries: boolean): void {
   const byKey = new Map<string, Component>();
   for (const [at, { writes }] of units.entries()) {
-    for (const name of writes.flatMap(({ keys }) => keys.map(nameOfBytes))) {
+    const names = writes.flatMap(({ keys }) => keys.map(nameOfBytes));
+    if (hasSeries && writes.some(({ name }) => MEETS_RULES.test(name))) names.push(ALL_SERIES);
+    for (const name of names) {
       const own = rootOf(components[at]!);
       const earlier = rootOf(byKey.get(name) ?? own);
       byKey.set(name, earlier);

@@ -20,6 +20,7 @@ import {
   textOf,
 } from "../redis/redis-server.ts";
 import { type FilterDefaults, filterDefaultsOf } from "./filter-defaults.ts";
+import { hasSeriesDefaults } from "./series-defaults.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
 export const SLOTS_EVERY_MS = 1000;
@@ -39,6 +40,8 @@ export class Source {
   readonly layout: string;
   /** As of the start of the run. */
   readonly filterDefaults: FilterDefaults;
+  /** Whether the source is known to create time series with the same settings as the target. */
+  hasSeriesDefaults = false;
   readonly #clock: Clock;
   readonly #address: Address;
   readonly #connect: Connect;
@@ -66,7 +69,9 @@ export class Source {
   static async open(clock: Clock, address: Address, connect: Connect): Promise<Source> {
     using link = await connect(address);
     const layout = (await factsOf(link)).isCluster ? await layoutOf(link, address.host) : undefined;
-    return new Source(clock, address, connect, layout, await filterDefaultsOf(link));
+    const source = new Source(clock, address, connect, layout, await filterDefaultsOf(link));
+    source.hasSeriesDefaults = await hasSeriesDefaults(link);
+    return source;
   }
 
   get isCluster(): boolean {

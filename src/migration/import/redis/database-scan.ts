@@ -1,11 +1,18 @@
 /** Reads the keys of one database of a Redis server with SCAN and DUMP. */
+import { KEY_TYPE_ROWS } from "../../../../protocol/key-types.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { ArraySource, type ByteSource } from "../../../redis/rdb/byte-source.ts";
 import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
 import { FileSource } from "../../../redis/rdb/file-source.ts";
-import { type FoundValue, findValue, MODULE_METADATA, openValue } from "../../../redis/rdb/found-value.ts";
+import {
+  type FoundValue,
+  findValue,
+  MODULE_METADATA,
+  openValue,
+  typeNameOf,
+} from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
-import { isNewerType, RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
+import { isNewerType, RDB_TYPE, type RdbChunks, RdbError } from "../../../redis/rdb/value.ts";
 import { unknownType } from "../../../redis/rdb/value-skipper.ts";
 import { SeenMembers } from "../../export/seen-members.ts";
 import { type Item, type KeyItem, Refusal, type RefusedItem, type Value } from "../../items.ts";
@@ -21,6 +28,7 @@ import {
 } from "./redis-link.ts";
 import { accepted, listOf, textOf } from "./redis-server.ts";
 import type { ResumingLink } from "./resuming-link.ts";
+import { withRules } from "./series-rules.ts";
 import type { SourceChecksum } from "./source-checksum.ts";
 import { readByType } from "./typed-reads.ts";
 
@@ -39,6 +47,9 @@ type Undumped = readonly [
   place: Pick<KeyItem, "keyspace" | "key" | "expiresAtMs" | "deadlineKind">,
   problem: string,
 ];
+
+/** A time series waits until the link is idle. A spooled payload is lost by then. */
+type Series = readonly [place: Undumped[0], found: FoundValue | undefined];
 
 /** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
 const PAGE_BYTES = 2 * 1024 * 1024;
@@ -77,6 +88,7 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
 
     let itemPage: Item[] = refused;
     const undumped: Undumped[] = [];
+    const series: Series[] = [];
     let itemBytes = 0;
     let pageBytes = 1;
     for (const [at, key] of keys.entries()) {
@@ -107,7 +119,8 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
         const bytes = payload instanceof Uint8Array ? payload : undefined;
         const added = checksum?.add(place, { open: () => openValue(found) }, bytes);
         if (added !== undefined) await added;
-        itemPage.push(itemOf(place, () => valueOfFound(found)));
+        if (isSeries(found)) series.push([place, bytes && found]);
+        else itemPage.push(itemOf(place, () => valueOfFound(found)));
       }
       // A spooled payload is larger than this, so the importer reads it before the next one arrives.
       if (itemBytes < PAGE_BYTES) continue;
@@ -118,6 +131,7 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
     yield itemPage;
     if (cursor !== "0") scanned = (await reads.receive(1))[0]!;
     // The link is idle now, so the importer may read further pages of these keys.
+    yield* readSeries(scan, series);
     while (undumped.length > 0) {
       const items = undumped.splice(0, UNDUMPED_KEYS_MAX).map((one) => readUndumped(scan, one));
       yield (await Promise.all(items)).flat();
@@ -174,6 +188,27 @@ async function keysOf(
     return false;
   });
   return { cursor: textOf(link, cursor), keys, refused };
+}
+
+export function isSeries({ type, body }: FoundValue): boolean {
+  return (
+    type === RDB_TYPE.module &&
+    typeNameOf(type, body.range(body.offset, body.offset + body.remaining)) ===
+      KEY_TYPE_ROWS.timeseries.redisName
+  );
+}
+
+async function* readSeries({ job, reads }: Scan, series: readonly Series[]): AsyncGenerator<ItemPage, void> {
+  const infos = await Promise.all(series.map(([{ key }]) => reads.call("TS.INFO", key)));
+  for (const [at, [place, kept]] of series.entries()) {
+    const payload = kept === undefined ? await reads.call("DUMP", place.key) : null;
+    const found = payload === null ? kept : findInPayload(sourceOf(reads.link, payload));
+    if (typeof found === "object") {
+      const linked = withRules(job, place, [reads.link, infos[at]], () => openValue(found) as RdbChunks);
+      yield [itemOf(place, linked ?? (() => valueOfFound(found)))];
+    } else if (found !== undefined)
+      yield [{ kind: "refused", ...place, reason: "the key changed while it was read" }];
+  }
 }
 
 async function readUndumped({ job, reads, checksum }: Scan, [place, problem]: Undumped): Promise<Item[]> {

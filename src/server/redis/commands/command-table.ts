@@ -27,6 +27,7 @@ import { DIAGNOSTIC_COMMANDS } from "../diagnostics/diagnostics-commands.ts";
 import { SERVER_COMMANDS } from "../diagnostics/server-commands.ts";
 import { FUNCTION_COMMAND } from "../functions/function-commands.ts";
 import { PUBSUB_COMMANDS } from "../pubsub/pubsub-commands.ts";
+import { LABEL_COMMANDS } from "../search/label-queries.ts";
 import { SEARCH_COMMANDS } from "../search/search-commands.ts";
 import { SENTINEL_COMMAND } from "../sentinel/sentinel-commands.ts";
 import { aclCommand } from "./acl.ts";
@@ -56,6 +57,7 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands("transactions", ["transaction"], TRANSACTION_COMMANDS),
   ...defineCommands("scripting", ["scripting"], [...EVAL_COMMANDS, ...SCRIPT_COMMANDS, FUNCTION_COMMAND]),
   ...defineCommands("search", ["search"], SEARCH_COMMANDS),
+  ...defineCommands("timeseries", ["timeseries"], LABEL_COMMANDS),
   ...defineCommands("server", [], DATABASE_COMMANDS),
   ...defineCommands("connection", ["connection"], [CLIENT_COMMAND]),
   ...defineCommands("pubsub", [], PUBSUB_COMMANDS),

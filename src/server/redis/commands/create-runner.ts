@@ -6,6 +6,7 @@ import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
 import { findFieldExpiryCommand } from "../../../redis/commands/field-expiry-step.ts";
+import { findSeriesStep } from "../../../redis/commands/series-step.ts";
 import { findSettleCommand } from "../../../redis/commands/settle-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { REDIS_CONSTANTS } from "../../../redis/lua/redis-library.ts";
@@ -79,7 +80,10 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
       const command = findCommand(name);
       return command
         ? commands.get(command)
-        : (findVersionedRead(name) ?? findFieldExpiryCommand(name) ?? findSettleCommand(name));
+        : (findVersionedRead(name) ??
+            findFieldExpiryCommand(name) ??
+            findSettleCommand(name) ??
+            findSeriesStep(name));
     },
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,

@@ -13,6 +13,7 @@ interface Module {
 export const MODULES: readonly Module[] = [
   { name: "ReJSON", groups: ["json"] },
   { name: "bf", groups: ["bloom", "cuckoo", "cms", "topk", "tdigest"] },
+  { name: "timeseries", groups: ["timeseries"] },
   { name: "search", groups: ["search"] },
 ];
 /** 8.8.0, in the notation of modules. */

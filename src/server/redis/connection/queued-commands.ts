@@ -52,7 +52,7 @@ export class QueuedCommands {
         : this.#hasDrop && command.row.flags.includes("readonly"))
     )
       return "ERR search commands run after the rest of their transaction, so they must follow its writes; a drop must come last";
-    this.#hasSearch ||= isLocal && command.row.group === "search" && !command.isWrite;
+    this.#hasSearch ||= isSearch(command.row) && !command.isWrite;
     this.#hasDrop ||= isLocal && command.name.startsWith("ft.drop");
     const bytes = this.bytes + sizeOfStep(received);
     if (bytes > stepBytesMax)
@@ -85,11 +85,16 @@ const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
 export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
   // Only a script executes WAITAOF on its transaction. A search needs all groups, and so cannot be a part of
   // one.
-  if (name === "waitaof" || row.group === "search") return true;
+  if (name === "waitaof" || isSearch(row)) return true;
   // Redis accepts this barrier in a block. It takes effect after the block.
   if (name === "client|no-touch") return true;
   if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
   return access !== "barrier";
+}
+
+/** The queries by the labels of time series count too. */
+function isSearch({ group, keys }: Command["row"]): boolean {
+  return group === "search" || (group === "timeseries" && keys === undefined);
 }
 
 export interface QueuedCommand {

@@ -1,11 +1,12 @@
 import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
 import type { Search } from "../../../../protocol/client/search-messages.ts";
-import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ClientRequest, ClientResponse } from "../../../../protocol/messages.ts";
 import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import { CommandError, errorText } from "../../../redis/errors.ts";
 import type { PartialGroup } from "../../../search/aggregate/groups.ts";
 import { bytesOfValue } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
+import { isLabelIndex } from "../../../search/label-index.ts";
 import {
   decodePart,
   type IndexFigures,
@@ -84,7 +85,8 @@ export class GroupSearch {
       shardEnd: shards.end,
       keyspace: index.keyspace,
       index: index.id,
-      prefixes: definitionOf(index).keyPrefixes,
+      // The client's node checks each series that a query by labels has found.
+      prefixes: isLabelIndex(index.id) ? [] : definitionOf(index).keyPrefixes,
       token: newToken(context.server),
       sequence: 0,
       task,
@@ -125,14 +127,9 @@ export class GroupSearch {
     if (this.isDone && !this.#isOpen) return;
     await this.#memory.request(PART_BYTES);
     const request = this.#request;
-    const { promise, resolve } = Promise.withResolvers<ClientResponse>();
-    // A response from another node is a view of a receive buffer.
-    const reply = (_id: number, response: ClientResponse): void =>
-      resolve(response.kind === "value" ? { ...response, value: new Uint8Array(response.value!) } : response);
     this.#isOpen = true;
     this.#request = { ...request, sequence: request.sequence + 1, task: NO_TASK };
-    this.#context.execute(request, { reply }, 0);
-    const response = await promise;
+    const response = await responseTo(this.#context, request);
     if (response.kind !== "value") throw new CommandError(errorText(response));
     const part = decodePart(response.value!);
     if (!("rows" in part)) throw new Restart(part);
@@ -190,6 +187,15 @@ export class GroupSearch {
     this.#memory.received(PART_BYTES);
     this.#memory.add(bytes);
   }
+}
+
+export function responseTo(context: CommandContext, request: ClientRequest): Promise<ClientResponse> {
+  const { promise, resolve } = Promise.withResolvers<ClientResponse>();
+  // A response from another node is a view of a receive buffer.
+  const reply = (_id: number, response: ClientResponse): void =>
+    resolve(response.kind === "value" ? { ...response, value: new Uint8Array(response.value!) } : response);
+  context.execute(request, { reply }, 0);
+  return promise;
 }
 
 export function pause({ clock }: ServerContext, delayMs: number): Promise<void> {

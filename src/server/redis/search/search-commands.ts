@@ -23,7 +23,7 @@ import { tagValues } from "./tag-values.ts";
 /** The most bytes that the arguments of a command may have. Each also counts one byte for its length. */
 export const COMMAND_BYTES_MAX = 1024 * 1024;
 
-const READ = { flags: ["readonly", "noscript"], isBarrier: true } as const;
+export const READ = { flags: ["readonly", "noscript"], isBarrier: true } as const;
 const CHANGE = { flags: ["write", "noscript"], isBarrier: true } as const;
 const DANGEROUS = { categories: ["search", "dangerous"] } as const;
 
@@ -225,7 +225,7 @@ async function listAliases(
 }
 
 /** `run` gets the arguments after the command's name, as byte strings. */
-function running(
+export function running(
   run: (context: CommandContext, args: readonly string[], position: number) => Promise<void>,
 ): RunCommand {
   return async (context, args, position) => {
