@@ -55,6 +55,7 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "Redis 1( #){8}",
   ],
   search: ["--documents 200 --seconds 0.02", "exact neighbors #", "100 words # 0 # #"],
+  vectors: ["--vectors 1000 --dimensions 64 --queries 2 --rows VSIM,HNSW", "VSIM( #){8}", "HNSW( #){8}"],
   indexes: ["--indexes 3 --turns 1", "outside the indexes( #){4}", "FT.SEARCH -( #){3}"],
   rebuild: ["--mib 40", "rebuilding #", "0 errors"],
   backup: ["--mib 1", "restore( #){4}", "during a backup # ms"],

@@ -53,5 +53,9 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "search", summary: "text, tag, range and vector queries, beside PostgreSQL with pgvector" },
   { name: "security", summary: "the cost of TLS and of permission checks" },
   { name: "soak", summary: "whether memory, disk space, open files and p99 level off" },
+  {
+    name: "vectors",
+    summary: "loads and searches of synthetic vectors, beside the vector sets of Redis 8.8",
+  },
   { name: "watch", summary: "conditional transactions and watches, beside etcd" },
 ];

@@ -114,6 +114,7 @@ export const KEY_TYPE_ROWS = {
   topk: chunked(10, "TopK-TYPE", ["Top-K list", "Top-K lists"], "TOPK.INFO"),
   tdigest: chunked(11, "TDIS-TYPE", ["t-digest", "t-digests"], "TDIGEST.INFO"),
   timeseries: chunked(12, "TSDB-TYPE", ["time series", "time series"], "TS.INFO"),
+  vectorset: chunked(13, "vectorset", ["vector set", "vector sets"], "VINFO"),
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;

@@ -5,6 +5,7 @@ import type { Family } from "./redis-groups.ts";
 import { KEYSPACE_FAMILIES, SERVER_FAMILIES } from "./server-cases.ts";
 import { STRING_FAMILIES } from "./string-cases.ts";
 import { TIME_SERIES_FAMILIES } from "./time-series-cases.ts";
+import { VECTOR_SET_FAMILIES } from "./vector-sets-cases.ts";
 
 /** The families with many deleted keys come late, because their tombstones outlive them. */
 export const FAMILIES: readonly Family[] = [
@@ -14,6 +15,7 @@ export const FAMILIES: readonly Family[] = [
   ...KEYSPACE_FAMILIES,
   ...MODULE_FAMILIES,
   ...TIME_SERIES_FAMILIES,
+  ...VECTOR_SET_FAMILIES,
 ];
 
 /** Why commands have no case. The commands that a node refuses need no reason. */

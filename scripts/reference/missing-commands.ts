@@ -53,10 +53,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     ),
     advice: "Flotilla lacks this type. Use a list, or a hash whose fields are the indexes.",
   },
-  "Vector sets": {
-    names: named("V", "ADD CARD DIM EMB GETATTR INFO ISMEMBER LINKS RANDMEMBER RANGE REM SETATTR SIM"),
-    advice: "Flotilla lacks this type, and has no replacement for it.",
-  },
   Modules: {
     names: named("MODULE ", "LOAD LOADEX UNLOAD"),
     advice:

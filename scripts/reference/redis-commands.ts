@@ -47,6 +47,10 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
     "Time series",
     "[Time series](time-series.md) describes their limits, and the differences that concern all these commands.",
   ],
+  vectorset: [
+    "Vector sets",
+    "[Vector sets](vector-sets.md) describes their limits, and the differences that concern all these commands.",
+  ],
   search: ["Search", "[Search](../search.md) describes indexes, queries and their limits."],
   transactions: ["Transactions", "See also [transactions](../scripts.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../scripts.md#scripts) in the manual."],
@@ -122,8 +126,7 @@ export function redisCommandsPage(): string {
     ),
     "## Missing commands",
     "A node does not know these commands of Redis 8.8, of its modules and of Valkey 9.1. It replies with " +
-      "`ERR unknown command` or `ERR unknown subcommand`. For a command of a module, the error also names " +
-      "the missing module.",
+      "`ERR unknown command` or `ERR unknown subcommand`.",
     ...Object.entries(MISSING_COMMANDS).flatMap(([heading, { names, advice }]) => [
       `### ${text(heading)}`,
       `**Missing:** ${names.map(code).join(", ")}.`,

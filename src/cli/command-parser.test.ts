@@ -31,12 +31,6 @@ test("a mistyped command or option gets a suggestion", () => {
   );
 });
 
-test.each(["TS.CREATE key", "help TS.CREATE"])("%s names the missing module", (line) => {
-  expect(messageOf(line)).toBe(
-    "unknown command 'TS.CREATE' (Flotilla does not have the Redis module for time series). See help.",
-  );
-});
-
 test("help on an unknown command, and a line without a command, are usage errors with help", () => {
   expect(messageOf("help gte")).toBe("unknown command 'gte' (Did you mean get?). See help.");
   expect(parsed("--addr 10.0.0.5:7001", "cli")).toMatchObject({

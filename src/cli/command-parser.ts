@@ -8,7 +8,6 @@
  */
 import { Command as CommanderCommand, CommanderError, Option } from "commander";
 import { version } from "../../package.json";
-import { missingModuleNote } from "../../protocol/resp/missing-modules.ts";
 import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { excessArgument } from "../lib/excess-argument.ts";
@@ -110,13 +109,10 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
 
 /**
  * Commander suggests only its own commands, and only in an error. So this adds Redis' names, and parses the
- * unknown one again. A command of a missing module is no typing error, and gets a note instead.
+ * unknown one again.
  */
 function withRedisSuggestions(program: CommanderCommand, error: CommanderError): CommanderError {
   const typed = program.args[0]!;
-  const note = missingModuleNote(typed);
-  if (note !== undefined)
-    return new CommanderError(error.exitCode, error.code, `unknown command '${typed}' ${note}`);
   for (const name of REDIS_COMMAND_NAMES) if (findCommand(name) === undefined) program.command(name);
   try {
     program.parse(["--", typed], { from: "user" });

@@ -5,6 +5,7 @@
  */
 import type { KeyType } from "../../protocol/key-types.ts";
 import { TIME_SERIES_EVENTS } from "./time-series/events.ts";
+import { VECTOR_SET_EVENTS } from "./vector-sets/events.ts";
 
 interface EventRow {
   /**
@@ -137,6 +138,7 @@ const EVENTS = {
   "tdigest.reset": { type: "tdigest", class: undefined },
   "tdigest.loadchunk": { type: "tdigest", class: undefined },
   ...TIME_SERIES_EVENTS,
+  ...VECTOR_SET_EVENTS,
   /** Precedes a `json.del` that deletes its key only because the document has become empty. */
   "json.emptied": { type: "json", class: undefined },
 

@@ -10,6 +10,7 @@ import { xxh3, xxh64 } from "../lib/hash.ts";
 import { CHUNK_CODECS } from "../redis/rdb/chunk-codecs.ts";
 import type { RdbStreamState, RdbValue } from "../redis/rdb/value.ts";
 import type { Collection, KeyItem, Value } from "./items.ts";
+import { RoundedSums } from "./rounded-sums.ts";
 import { unpack } from "./values.ts";
 
 /** The value is read at most once. */
@@ -24,6 +25,8 @@ export interface Comparison {
   readonly hasExactDeadlines: boolean;
   /** Ignores the counters of streams and of their groups, which Redis 6.2 does not have. */
   readonly lacksCounters?: boolean;
+  /** Tolerates no rounding in the numbers of module types. */
+  readonly isUnrounded?: boolean;
   /** See `checkpoints`. */
   readonly checkpoint: () => Promise<void> | undefined;
 }
@@ -42,6 +45,7 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
   readonly expiring: (bigint | undefined)[];
   /** The members with the score -0, which Redis turns into 0 in some encodings. */
   negativeZeros: bigint;
+  readonly rounded: RoundedSums;
 }
 
 /**
@@ -79,6 +83,7 @@ export async function differenceOf(
   const aspect = ASPECTS.find((name) => first[name] !== second[name]);
   if (aspect !== undefined) return aspect;
   if (first.bytes !== undefined && !isSameContent(first.type, first.bytes, second.bytes!)) return "value";
+  if (!first.rounded.isCloseTo(second.rounded, comparison.isUnrounded === true)) return "value";
   const lasting = secondOf(comparison.clock.wallMs() + CLOCK_ERROR_MS, startMs) + 1;
   const differs = (_: unknown, at: number): boolean =>
     at >= Math.min(lasting, SECONDS_MAX) && first.expiring[at] !== second.expiring[at];
@@ -139,6 +144,7 @@ async function digestOf(
     value: 0n,
     expiring: [],
     negativeZeros: 0n,
+    rounded: new RoundedSums(),
     "stream counters": 0n,
     "consumer groups": 0n,
     "pending entries": 0n,
@@ -204,7 +210,8 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
       [digest.bytes] = part.elements;
       return;
     default:
-      for (const chunk of part.elements) yield include(CHUNK_CODECS[part.type].digest(chunk));
+      for (const chunk of part.elements)
+        yield include(CHUNK_CODECS[part.type].digest(chunk, digest.rounded.add));
   }
 }
 

@@ -27,6 +27,7 @@ import { buildLeaderless } from "./leaderless.ts";
 import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 import { openStorage } from "./open-storage.ts";
 import type { Services } from "./services.ts";
+import { shareSearchMemory } from "./vector-memory.ts";
 
 /** Opens the engine and the Raft log, builds the components on them, and starts the replicas. */
 export async function buildComponents(
@@ -50,10 +51,14 @@ export async function buildComponents(
   const eventLoop = new EventLoopMonitor({ clock, time, backlog: server.backlog, tickMs: timings.tickMs });
   const host = buildHost(services, base, later, {
     onTick: () => tick(services, parts),
-    onMaintenance: () => maintain(parts),
+    onMaintenance: () => {
+      maintain(parts);
+      maintainVectorCodes();
+    },
   });
   const hosting = { ...base, host, ...buildScrub(services, { ...base, host }) };
   const searches = buildSearches(services, hosting);
+  const maintainVectorCodes = shareSearchMemory(services, searches.indexes);
   const diskLoad = new DiskLoadMonitor(storage.disk, host.pacer, clock.nowMs());
   const feed = buildFeed(services, hosting);
   const stores = { ...hosting, searches, feed, ...buildLeaderless(services, identity, hosting, later) };

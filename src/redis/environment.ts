@@ -2,6 +2,7 @@ import type { PublishedMessage } from "../../protocol/client/call-codec.ts";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp/resp.ts";
 import type { StepLimits } from "../../protocol/step-limits.ts";
+import type { VectorCodes } from "../data/vector-sets/nearest.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { MemoryAccount } from "../memory/memory-account.ts";
 import type { Arguments } from "./arguments.ts";
@@ -15,6 +16,8 @@ export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & {
     readonly stepLimits: () => StepLimits;
     readonly memory: MemoryAccount;
+    /** Without them, VSIM reads all elements. */
+    readonly vectorCodes?: VectorCodes;
     info(sections: Arguments, database: string | undefined): string;
   };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: the sender omitted it. */

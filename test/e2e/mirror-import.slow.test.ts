@@ -264,16 +264,16 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
     );
   });
 
-  test("names a vector set and an overlong key, and forgets them after a flush", async () => {
+  test("names an array and an overlong key, and forgets them after a flush", async () => {
     const program = peerNamed("Redis 8.8");
     if (program === undefined) return;
     await using redis = await startPeer(program, ...MANAGED_OPTIONS);
     await using follow = await following(redis.url);
     await run(redis.client, [
-      ["VADD", "vectors", "VALUES", "2", "1", "0", "e"],
+      ["ARSET", "slots", "0", "e"],
       ["SET", "k".repeat(70_000), "1"],
     ]);
-    await follow.says(/skipped key "vectors"/);
+    await follow.says(/skipped key "slots"/);
     await follow.says(/a key may have at most 65535 bytes/);
     await run(redis.client, [["FLUSHDB"]]);
     await follow.complete();

@@ -51,17 +51,17 @@ test.each(furtherPeers().map((program) => [program.name, program] as const))(
 );
 
 describe.skipIf(redis8 === undefined)("with Redis 8.8", () => {
-  test("a command of a module is named by the error and by the dry run", async () => {
+  test("a command of a missing type is named by the error and by the dry run", async () => {
     await using redis = await startPeer(redis8!, ...SOURCE_OPTIONS);
     await using follow = new FollowProcess(cluster(), redis.url);
     await follow.caughtUp();
-    await run(redis.client, [["VADD", "vectors", "VALUES", "2", "1", "2", "a"]]);
+    await run(redis.client, [["ARSET", "slots", "0", "a"]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(
-      /VADD on the key "vectors" .* does not have this command. Before the next import, change the programs/,
+      /ARSET on the key "slots" .* does not have this command. Before the next import, change the programs/,
     );
     expect((await cli(cluster().addresses(), "import", redis.url, "--dry-run")).errors).toContain(
-      "Flotilla lacks VADD",
+      "Flotilla lacks ARSET",
     );
   });
 

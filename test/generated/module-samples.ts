@@ -3,6 +3,7 @@ import type { ChunkedType } from "../../protocol/key-types.ts";
 import type { ModuleSample } from "./module-sample.ts";
 import { COUNT_MIN_SAMPLE, CUCKOO_SAMPLE, T_DIGEST_SAMPLE, TOP_K_SAMPLE } from "./sketch-samples.ts";
 import { TIME_SERIES_SAMPLE } from "./time-series-samples.ts";
+import { VECTOR_SET_SAMPLE } from "./vector-sets-samples.ts";
 
 /** A command belongs to a type if its group has the type's name. */
 export const MODULE_SAMPLES: Readonly<Record<ChunkedType, ModuleSample>> = {
@@ -50,6 +51,7 @@ export const MODULE_SAMPLES: Readonly<Record<ChunkedType, ModuleSample>> = {
   topk: TOP_K_SAMPLE,
   tdigest: T_DIGEST_SAMPLE,
   timeseries: TIME_SERIES_SAMPLE,
+  vectorset: VECTOR_SET_SAMPLE,
 };
 
 /** An object with the result of `select` for each type. */

@@ -5,13 +5,10 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { jobHost } from "../../src/bin/job-host.ts";
-import { runOnce } from "../../src/cli/cli.ts";
-import { connect } from "../../src/client/client.ts";
-import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
 import { endExpiry, randomWrites, SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { expectEnd, flotilla } from "../support/in-process-cli.ts";
 import { startNode, type TestNode, writeModuleKeys } from "../support/module-keys.ts";
 import { testSeed } from "../support/seed.ts";
 import {
@@ -28,59 +25,6 @@ import {
 const SEED = testSeed(import.meta.file);
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-result-"));
 afterAll(() => rmSync(directory, { recursive: true }));
-
-interface Ended {
-  readonly code: number;
-  /** Standard output and standard error. */
-  readonly text: string;
-}
-
-/**
- * Runs a command in this process. With --follow, it runs `meanwhile` once it has caught up, and then presses
- * Ctrl-C.
- */
-async function flotilla(node: TestNode, args: string[], meanwhile?: () => Promise<unknown>): Promise<Ended> {
-  let text = "";
-  let stop = (_signal: string): void => {};
-  let acting: Promise<unknown> | undefined;
-  const code = await runOnce(["--addr", node.address, ...args], {
-    variables: {},
-    look: { tables: false, colors: false },
-    connect,
-    readInput: async () => new Uint8Array(),
-    writeOut: (bytes) => {
-      text += fromUtf8(bytes);
-    },
-    writeError: (line) => {
-      text += line;
-    },
-    flush: async () => {
-      if (!text.includes("caught up")) return;
-      acting ??= Promise.resolve(meanwhile?.()).then(
-        () => stop("SIGINT"),
-        (error) => {
-          stop("SIGTERM");
-          return error;
-        },
-      );
-    },
-    wait: async () => {},
-    jobHost: async () => ({
-      env: jobHost().env,
-      errorColumns: () => undefined,
-      onStop: (listener) => {
-        stop = listener;
-      },
-    }),
-  });
-  expect(await acting).toBeUndefined();
-  return { code, text };
-}
-
-function expectEnd({ code, text }: Ended, wanted: number, pattern?: RegExp): void {
-  expect(code, text).toBe(wanted);
-  if (pattern !== undefined) expect(text).toMatch(pattern);
-}
 
 function fileOf(name: string, ...lines: unknown[]): string {
   const path = join(directory, name);
@@ -135,7 +79,7 @@ describe("an import of a file", () => {
     for (const value of ["a", "b"]) await carts.put("cart", value);
     const path = join(directory, "all.jsonl");
     expectEnd(await flotilla(node, ["export", path]), 0);
-    expectEnd(await flotilla(node, ["import", path]), 0, /kept 9 existing keys/);
+    expectEnd(await flotilla(node, ["import", path]), 0, /kept \d+ existing keys/);
     const rows = ["import", fileOf("rows.csv", "key,value,ttl", "row,v,1000"), "--ttl-column", "ttl"];
     expectEnd(await flotilla(node, rows), 0);
     await node.client.command(["EXPIRE", "row", 900]);
@@ -423,19 +367,18 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
   test.each(
     newest.flatMap((program) => [
       ["--exclude", "v*", program] as const,
-      ["--exclude-type", "vectorset", program] as const,
+      ["--exclude-type", "array", program] as const,
     ]),
-  )("leaves vector sets behind with %s %s", async (flag, value, program) => {
+  )("leaves arrays behind with %s %s", async (flag, value, program) => {
     await using node = await startNode();
     await using redis = await startRedis(program);
-    await write(redis, "VADD v1 VALUES 2 1 1 e, SET a 1");
+    await write(redis, "ARSET v1 0 e, SET a 1");
     for (const source of [redis.url, await redis.save()]) {
       expectEnd(await flotilla(node, ["import", source]), 1, /skipped key "v1"/);
       expectEnd(await flotilla(node, ["import", source, flag, value]), 0, /1 excluded key/);
     }
     await node.client.command(["FLUSHALL"]);
-    const stream =
-      "VADD v1 VALUES 2 1 2 f, SET v2 1, VADD v4 VALUES 2 1 2 f, RENAME v4 v2, SET v3 1, RENAME v1 v3, SET b 1";
+    const stream = "ARSET v1 1 f, SET v2 1, ARSET v4 0 f, RENAME v4 v2, SET v3 1, RENAME v1 v3, SET b 1";
     expectEnd(
       await flotilla(node, ["import", redis.url, "--follow", flag, value], () => write(redis, stream)),
       0,

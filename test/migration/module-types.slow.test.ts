@@ -11,7 +11,8 @@ import { STATE_OFFSET } from "../../src/data/collection-header.ts";
 import type { FileHandle } from "../../src/env/env.ts";
 import { CutOver } from "../../src/migration/cut-over.ts";
 import { exportFile } from "../../src/migration/export/export.ts";
-import { EXPORT_FORMATS } from "../../src/migration/export/formats.ts";
+import { jsonLinesOutput } from "../../src/migration/export/json-lines.ts";
+import type { OutputFormat } from "../../src/migration/export/output.ts";
 import { RdbOutput } from "../../src/migration/export/rdb-output.ts";
 import { pagesOf, Vanished } from "../../src/migration/export/read-collection.ts";
 import { detach, followRedis } from "../../src/migration/import/follow/follow.ts";
@@ -47,7 +48,8 @@ afterAll(async () => {
 
 async function exported(client: Client, name: string, prefix?: string): Promise<string> {
   const path = join(directory, name);
-  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(name))!;
+  // Unlike the format for Redis, this output takes vector sets, in an encoding that only Flotilla reads.
+  const output: OutputFormat = name.endsWith(".rdb") ? (...args) => new RdbOutput(...args) : jsonLinesOutput;
   const job = testJob();
   const bytes = prefix === undefined ? undefined : Buffer.from(prefix);
   await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: bytes });

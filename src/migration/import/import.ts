@@ -23,7 +23,7 @@ import { createIndex } from "./create-index.ts";
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
 import { checkKeptKey } from "./kept-keys.ts";
-import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
+import { reportFlaws, writeInChunks } from "./large-collection.ts";
 import { AllFieldsExpired, withLiveFields } from "./live-fields.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
 import type { ItemPage } from "./source.ts";
@@ -211,7 +211,7 @@ class Importer {
       // A single element of the largest size does not fit into the argument of RESTORE.
       if (payload === undefined || payload.length > VALUE_BYTES_MAX)
         return await this.#takeLarge(destination, item, first, chunks);
-      if (first.type === "stream") warnOfWrongLength(this.#job, item.key, first.state());
+      if (first.type === "stream") reportFlaws(this.#job, item.key, first.state());
       await this.#queue.add(destination, { item, type: first.type, value: { type: "payload", payload } });
     } catch (error) {
       if (!(error instanceof AllFieldsExpired)) throw error;

@@ -36,7 +36,7 @@ export async function writeInChunks(
     }
     if (last?.type === "stream") {
       const state = last.state();
-      warnOfWrongLength(job, key, state);
+      reportFlaws(job, key, state);
       const second = new StagingKey(job, client, first.key);
       if (state.groups.length > 0 && (await restoreGroups(second, state))) {
         leftovers.add(second);
@@ -58,11 +58,7 @@ export async function writeInChunks(
   }
 }
 
-export function warnOfWrongLength(
-  job: Job,
-  key: Uint8Array,
-  { wrongLength, unreadRecords }: RdbStreamState,
-): void {
+export function reportFlaws(job: Job, key: Uint8Array, { wrongLength, unreadRecords }: RdbStreamState): void {
   if (unreadRecords)
     job.omissions.add(
       "altered",

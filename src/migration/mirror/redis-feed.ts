@@ -39,9 +39,9 @@ const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^cms\.(init|incrby|merge)/, "CMSk-TYPE"],
   [/^topk\.(reserve|add|incrby)$/, "TopK-TYPE"],
   [/^tdigest\.(create|merge|add|reset)$/, "TDIS-TYPE"],
-  // Flotilla lacks these types. The scan finds their keys, so that the mirror can name them.
-  [/^vadd$/, "vectorset"],
-  [/^ts\.create$/, "TSDB-TYPE"],
+  [/^v(add|rem|setattr)$/, "vectorset"],
+  // A late sample or a deletion changes the destinations of rules without a notification.
+  [/^ts\.(add|madd|incrby|decrby|del)$/, "TSDB-TYPE"],
 ];
 /** The mirror reads the functions and the definitions of indexes again by itself. */
 const OF_DEFINITIONS = /^(function\b|_?ft\._?(create|alter|drop|alias))/;

@@ -3,6 +3,9 @@
  * first makes sure that there were none: the server's count of write commands must be the one in the export
  * mark. WATCH covers the time between that check and EXEC.
  */
+import { isChunkedType, keyTypeNamed } from "../../../protocol/key-types.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { CHUNK_CODECS } from "../../redis/rdb/chunk-codecs.ts";
 import { upper, type Words } from "../import/follow/units.ts";
 import { ErrorReply, type RedisCommand, type RedisReply } from "../import/redis/redis-link.ts";
 import { textOf } from "../import/redis/redis-server.ts";
@@ -62,7 +65,9 @@ export class RedisWriter implements Writer {
     await this.#transact(0, [], this.#expectOwn, true);
   }
 
-  async write(database: number, writes: readonly KeyWrite[]): Promise<(string | undefined)[]> {
+  /** Throws `RdbError` for a chunk that no commands of Redis can load. */
+  async write(database: number, own: readonly KeyWrite[]): Promise<(string | undefined)[]> {
+    const writes = own.map(({ key, commands }) => ({ key, commands: commands.flatMap(forRedis) }));
     const errors: (string | undefined)[] = [];
     for (let from = 0; from < writes.length; from += BLOCK_KEYS)
       errors.push(...(await this.#writeBlock(database, writes.slice(from, from + BLOCK_KEYS))));
@@ -218,6 +223,14 @@ export class RedisWriter implements Writer {
     const writes = await this.#writeFlags.writesAmong([...counts.keys()]);
     return writes.reduce((sum, name) => sum + counts.get(name)!, 0);
   }
+}
+
+/** Redis has no LOADCHUNK. */
+function forRedis(command: Words): readonly Words[] {
+  const [name, key, typeName, , data] = command;
+  const type = upper(name) === "LOADCHUNK" ? keyTypeNamed(fromUtf8(typeName!)) : undefined;
+  const codec = type !== undefined && isChunkedType(type) ? CHUNK_CODECS[type] : undefined;
+  return codec?.commandsForRedis?.(key!, data!) ?? [command];
 }
 
 /** Whether no client has written since the mark was set. After a restart, no count can tell. */

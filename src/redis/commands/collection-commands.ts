@@ -30,6 +30,7 @@ import { STREAM_COMMANDS } from "./streams.ts";
 import { T_DIGEST_COMMANDS } from "./t-digests.ts";
 import { TIME_SERIES_COMMANDS } from "./time-series.ts";
 import { TOP_K_COMMANDS } from "./top-k.ts";
+import { VECTOR_SET_COMMANDS } from "./vector-sets.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...BLOOM_COMMANDS,
@@ -38,6 +39,7 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...TOP_K_COMMANDS,
   ...T_DIGEST_COMMANDS,
   ...TIME_SERIES_COMMANDS,
+  ...VECTOR_SET_COMMANDS,
   ...HASH_COMMANDS,
   ...FIELD_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,

@@ -25,10 +25,14 @@ export interface ChunkCodec {
   declaredBytes(header: Uint8Array): number;
   /**
    * A hash of a chunk or of the header. The sum over a value must not depend on its division into chunks.
+   * Numbers that another server may round differently go to `addRounded` instead, with the hash of their
+   * owner.
    */
-  digest(chunk: ValueChunk): bigint;
+  digest(chunk: ValueChunk, addRounded: (hash: bigint, numbers: readonly number[]) => void): bigint;
   /** A command of Redis that loads the same chunks, as `key iterator data`. */
   readonly loadCommand?: string;
+  /** Set if Redis cannot load what `rdbWriter` writes: the commands that stand for a chunk or the header. */
+  commandsForRedis?(key: Uint8Array, data: Uint8Array): readonly (readonly Uint8Array[])[];
 }
 
 /**

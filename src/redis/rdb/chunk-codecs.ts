@@ -10,6 +10,7 @@ import { T_DIGEST_CODEC } from "./t-digest-codec.ts";
 import { TIME_SERIES_CODEC } from "./time-series-codec.ts";
 import { TOP_K_CODEC } from "./top-k-codec.ts";
 import { HEADER_ITERATOR, headerIn, type RdbChunks, type ValueChunk } from "./value.ts";
+import { VECTOR_SET_CODEC } from "./vector-sets-codec.ts";
 
 export const CHUNK_CODECS: Readonly<Record<ChunkedType, ChunkCodec>> = {
   bloom: FILTER_CODEC,
@@ -18,6 +19,7 @@ export const CHUNK_CODECS: Readonly<Record<ChunkedType, ChunkCodec>> = {
   topk: TOP_K_CODEC,
   tdigest: T_DIGEST_CODEC,
   timeseries: TIME_SERIES_CODEC,
+  vectorset: VECTOR_SET_CODEC,
 };
 
 /** Throws `CommandError` if the value has more than `bytesMax` bytes in RDB. */

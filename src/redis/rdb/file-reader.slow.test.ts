@@ -92,7 +92,7 @@ test("files of all servers have the same keys, and name what Flotilla cannot sto
   expect(keysOf(old)).toContain("15 hash undefined");
   const newer = [...keysOf(old), "0 expiring:large undefined", "0 expiring:packed undefined"];
   expect(keysOf(valkey)).toEqual(newer.sort());
-  expect(keysOf(redis)).toEqual([...newer, "0 stream:producers undefined"].sort());
+  expect(keysOf(redis)).toEqual([...newer, "0 stream:producers undefined", "0 vectors undefined"].sort());
   for (const records of [redis, valkey])
     expect(records).toContainEqual({ kind: "library", code: utf8(LIBRARY) });
 
@@ -104,9 +104,7 @@ test("files of all servers have the same keys, and name what Flotilla cannot sto
   ];
   expect(refusalsOf(old)).toEqual([]);
   expect(refusalsOf(valkey)).toEqual([]);
-  expect(refusalsOf(redis)).toEqual(
-    [...others, /^vectors: .* module type vectorset/].map((it) => expect.stringMatching(it)),
-  );
+  expect(refusalsOf(redis)).toEqual(others.map((it) => expect.stringMatching(it)));
   expect(keysOf(recordsOf(saved("redis-8.8-cluster")))).toEqual(["0 a undefined", "0 b undefined"]);
 });
 
@@ -175,7 +173,7 @@ test("a record of an unknown type need not begin with a key, and the refusal nam
 
 test("a refusal has the type of its key", () => {
   const types = recordsOf(saved("redis-8.8")).flatMap((it) => (it.kind === "refusal" && it.type) || []);
-  expect(types.sort()).toEqual(["array", "array", "vectorset"]);
+  expect(types.sort()).toEqual(["array", "array"]);
   const names = [
     RDB_TYPE.intset,
     RDB_TYPE.zsetListpack,

@@ -3,6 +3,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
+import type { VectorCodes } from "../../data/vector-sets/nearest.ts";
 import type { Clock, Log, Random } from "../../env/env.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
 import type { Permissions } from "../../security/permissions.ts";
@@ -30,6 +31,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly replyBytesMax: () => number;
   /** Paused reads draw on this account. */
   readonly memory: MemoryAccount;
+  readonly vectorCodes?: VectorCodes;
   /** A long read pauses when its reply has reached this number of bytes. */
   readonly partBytes: number;
   readonly access: {

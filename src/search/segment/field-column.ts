@@ -3,6 +3,7 @@ import type { Charge } from "../../time/time-budget.ts";
 import type { Field } from "../definition.ts";
 import { type AnyTokenizer, tokenizerFor } from "../pair-tokenizer.ts";
 import { lowerCase, trimmedTag } from "../text.ts";
+import { vectorOf } from "../vector/space.ts";
 import { VectorColumn } from "../vector/vector-column.ts";
 import { addRow, type Bits, grown } from "./arrays.ts";
 import type { Dictionary } from "./dictionary.ts";
@@ -69,7 +70,8 @@ export class FieldColumn {
       addRow(this.present, row.number);
     }
     this.numbers?.add(row.number, numbers!);
-    this.vectors?.add(row.number, values);
+    // A document with several vectors gets no codes, so each search reads it.
+    this.vectors?.set(row.number, values.length > 1 ? undefined : vectorOf(values[0]!, this.#field.space!));
     this.sortValues?.add(row.number, values);
   }
 

@@ -8,12 +8,15 @@ export const CODES_PER_STEP = 16;
 /** The query of the most dimensions ends here, and a block of such rows fits behind the products. */
 const PRODUCTS_AT = 65_536;
 const ROWS_AT = PRODUCTS_AT + 4 * BLOCK_ROWS;
+/** A query that has tables has few dimensions, so they fit behind it. */
+const TABLES_AT = 32_768;
 /** The pages of 64 KiB that `dots.wat` declares. */
 const MEMORY_BYTES = 18 * 65_536;
 
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer };
   dots(row: number, count: number, width: number, out: number): void;
+  readonly sift?: (...numbers: [number, number, number, number, number, number, number, number]) => number;
 }
 
 /**
@@ -25,25 +28,57 @@ export class Dots {
   /** By row of the last block. */
   readonly products: Int32Array;
   readonly #dots: Exports["dots"];
+  readonly #sift: Exports["sift"];
   readonly #query: Int16Array;
   readonly #bytes: Int8Array;
+  readonly #unsigned: Uint8Array;
 
   private constructor() {
     const wasm = readFileSync(new URL(wasmFile, import.meta.url));
-    const { memory, dots } = WebAssembly.validate(wasm)
+    const { memory, dots, sift } = WebAssembly.validate(wasm)
       ? (new WebAssembly.Instance(new WebAssembly.Module(wasm)).exports as unknown as Exports)
       : withoutSimd();
     this.products = new Int32Array(memory.buffer, PRODUCTS_AT, BLOCK_ROWS);
     this.#dots = dots;
+    this.#sift = sift;
+    this.#unsigned = new Uint8Array(memory.buffer);
     this.#query = new Int16Array(memory.buffer);
     this.#bytes = new Int8Array(memory.buffer);
   }
 
-  /** All searches share one instance, so set the query again after each pause. */
-  static withQuery(codes: Int16Array): Dots {
+  static get shared(): Dots {
     Dots.#instance ??= new Dots();
-    Dots.#instance.#query.set(codes);
     return Dots.#instance;
+  }
+
+  /** All searches share one instance, so set the query again after each pause. */
+  static withQuery(codes: Int16Array, tables?: Uint8Array): Dots {
+    const dots = Dots.shared;
+    dots.#query.set(codes);
+    if (tables !== undefined) dots.#unsigned.set(tables, TABLES_AT);
+    return dots;
+  }
+
+  get hasSimd(): boolean {
+    return this.#sift !== undefined;
+  }
+
+  /** Runs `sift` of `dots.wat` on both halves of a block. It needs SIMD, and overwrites `products`. */
+  sift(
+    block: Uint8Array,
+    width: number,
+    middle: number,
+    step: number,
+    margin: number,
+    limit: number,
+  ): number {
+    const sift = this.#sift!;
+    this.#unsigned.set(block, ROWS_AT);
+    const low = sift(TABLES_AT, ROWS_AT, width, PRODUCTS_AT, middle, step, margin, limit);
+    return (
+      low |
+      (sift(TABLES_AT, ROWS_AT + (block.length >> 1), width, PRODUCTS_AT, middle, step, margin, limit) << 16)
+    );
   }
 
   /** Computes `products` for the rows whose bits are set. */
@@ -58,7 +93,7 @@ export class Dots {
   }
 }
 
-/** The equivalent of `dots.wat` for x64 processors without AVX, where the runtime rejects SIMD. */
+/** The equivalent of `dots` in `dots.wat` for x64 processors without AVX, where the runtime rejects SIMD. */
 function withoutSimd(): Exports {
   const buffer = new ArrayBuffer(MEMORY_BYTES);
   const [query, bytes, products] = [new Int16Array(buffer), new Int8Array(buffer), new Int32Array(buffer)];

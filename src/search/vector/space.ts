@@ -1,4 +1,5 @@
 /** The vectors of a field: how they are encoded, and how far apart they are. */
+import { dot } from "../../data/vector-sets/vectors.ts";
 import { SearchError } from "../errors.ts";
 import type { Words } from "../words.ts";
 
@@ -24,8 +25,9 @@ export interface Space {
   readonly numberType: NumberType;
   readonly dimensions: number;
   readonly metric: "L2" | "IP" | "COSINE";
-  /** These only tune Redis, because all searches are exact. FT.INFO repeats them. */
+  /** With any other than `FLAT`, a search for neighbors may miss one. */
   readonly algorithm: string;
+  /** These only tune Redis. FT.INFO repeats them. */
   readonly tuning: ReadonlyMap<string, string>;
 }
 
@@ -89,12 +91,6 @@ export function vectorOf(blob: Uint8Array, { numberType, metric, dimensions }: S
     for (let at = 0; at < vector.length; at++) vector[at]! *= factor;
   }
   return vector;
-}
-
-export function dot(a: Float64Array, b: Float64Array): number {
-  let sum = 0;
-  for (let at = 0; at < a.length; at++) sum += a[at]! * b[at]!;
-  return sum;
 }
 
 /** As in Redis, L2 is the square of the Euclidean distance. An undefined distance counts as infinite. */

@@ -5,14 +5,17 @@
  * treated likewise, with 16 bits. By the Cauchy-Schwarz inequality, the product of the codes is then wrong by
  * at most `|query| |error of the row| + |error of the query| |scale * codes|`. Every metric is a sum of that
  * product and of terms that are known, so each row gets a lower and an upper bound. A search reads only the
- * vectors that the bounds cannot decide, and so is exact.
+ * vectors that the bounds cannot decide, and so is exact. An approximate search first lets `SignCodes` rule
+ * out most rows.
  */
+import { dot } from "../../data/vector-sets/vectors.ts";
 import type { Job } from "../../time/background-work.ts";
-import { type Bits, borrowNumbers, grown, hasRow } from "../segment/arrays.ts";
+import { addRow, type Bits, countRows, grown } from "../segment/arrays.ts";
 import { BLOCK_ROWS, CODES_PER_STEP, Dots } from "./dots.ts";
-import { dot, type Space, vectorOf } from "./space.ts";
+import { SignCodes, type SignQuery } from "./sign-codes.ts";
+import type { Space } from "./space.ts";
 
-/** A scale of 0 marks a row without a vector, and NaN one without useful codes. */
+/** A scale of NaN marks a row without useful codes. */
 const [SCALE, NORM, ERROR, TERM, FACTS] = [0, 1, 2, 3, 4];
 /**
  * The first rows of the parts that have centers of their own. A center is the mean of the earlier vectors,
@@ -23,15 +26,27 @@ const PART_STARTS = [0, BLOCK_ROWS, 32 * BLOCK_ROWS];
 const [ROUNDING, UNDERFLOW, CANCELLATION] = [1e-6, 1e-30, 1e-11];
 const CODES_PER_PAUSE = 512 * 1024;
 const CODES_PER_US = 16_000;
+/** The signs of a block take about as long as the codes of this many rows. */
+const SIGNS_ROWS = 4;
 
-/**
- * By row: the distance is from `lower` to `upper`. `rows` are the requested rows that have a vector. The
- * numbers are borrowed.
- */
-export interface Bounds {
+/** Takes the rows of a scan. */
+export interface Sieve {
+  /** Rows that are further away are not wanted. It may fall during the scan. */
+  readonly limit: number;
+  /** Whether the scan must miss no row within the limit. */
+  readonly isExact: boolean;
+  /** The row's distance is from `lower` to `upper`. */
+  add(row: number, lower: number, upper: number): void;
+}
+
+type Kind = Pick<Space, "dimensions" | "metric" | "algorithm">;
+
+/** The progress of a scan. */
+interface Scan {
   readonly rows: Bits;
-  readonly lower: Float64Array;
-  readonly upper: Float64Array;
+  readonly sieve: Sieve;
+  readonly passes: ((row: number) => boolean) | undefined;
+  word: number;
 }
 
 interface Codes {
@@ -47,63 +62,76 @@ interface CodedQuery extends Codes {
   readonly term: number;
   readonly factor: number;
   readonly slack: number;
+  readonly signs: SignQuery | undefined;
 }
 
 export class VectorColumn {
-  readonly #space: Space;
+  readonly #space: Kind;
   readonly #width: number;
   /** The codes of `BLOCK_ROWS` rows each. */
   readonly #blocks: (Int8Array | undefined)[] = [];
   #blockCount = 0;
+  readonly #signs: SignCodes | undefined;
+  /** The rows that have a vector. */
+  #rows: Bits = new Int32Array(0);
   #facts = new Float32Array(0);
   readonly #centers: (Float64Array | undefined)[] = [];
   #mean: Float64Array | undefined;
   #meanCount = 0;
 
-  constructor(space: Space) {
+  constructor(space: Kind) {
     this.#space = space;
     this.#width = Math.ceil(space.dimensions / CODES_PER_STEP) * CODES_PER_STEP;
+    this.#signs = space.algorithm === "FLAT" ? undefined : SignCodes.create(this.#width);
   }
 
   get bytes(): number {
     const centerBytes = this.#mean === undefined ? 0 : (this.#centers.length + 1) * this.#mean.byteLength;
-    return this.#blockCount * BLOCK_ROWS * this.#width + this.#facts.byteLength + centerBytes;
+    const codeBytes = this.#blockCount * BLOCK_ROWS * this.#width + (this.#signs?.bytes ?? 0);
+    return codeBytes + this.#facts.byteLength + this.#rows.byteLength + centerBytes;
   }
 
-  /** Rows must ascend. A document with several vectors gets no codes, so each search reads it. */
-  add(row: number, blobs: readonly Uint8Array[]): void {
+  /** Adds or replaces a row, and overwrites `vector`. Without one, the row is a candidate in each scan. */
+  set(row: number, vector: Float64Array | undefined): void {
     const word = row >> 5;
+    this.#rows = grown(this.#rows, word + 1);
+    addRow(this.#rows, row);
     this.#facts = grown(this.#facts, FACTS * BLOCK_ROWS * (word + 1));
     this.#facts[FACTS * row + SCALE] = Number.NaN;
     if (this.#blocks[word] === undefined) this.#blockCount++;
     this.#blocks[word] ??= new Int8Array(BLOCK_ROWS * this.#width);
-    const vector = vectorOf(blobs[0]!, this.#space);
-    if (blobs.length > 1 || !Number.isFinite(Math.fround(dot(vector, vector)))) return;
+    if (vector === undefined || !Number.isFinite(Math.fround(dot(vector, vector)))) {
+      this.#signs?.set(row, undefined, 0);
+      return;
+    }
     const center = this.#centerFor(row, vector);
     const at = (row % BLOCK_ROWS) * this.#width;
     const { scale, norm, error } = quantize(vector, center, 127, this.#blocks[word], at);
     const term = this.#space.metric === "L2" ? norm * norm : -dot(center, vector);
-    if (Number.isFinite(Math.fround(term))) this.#facts.set([scale, norm, error, term], FACTS * row);
+    const isKnown = Number.isFinite(Math.fround(term));
+    if (isKnown) this.#facts.set([scale, norm, error, term], FACTS * row);
+    this.#signs?.set(row, isKnown ? vector : undefined, term - ROUNDING * Math.abs(term));
   }
 
-  *bound(query: Float64Array, within: Bits): Job<Bounds> {
-    const rows = new Int32Array(within.length);
-    const bounds = {
-      rows,
-      lower: borrowNumbers(),
-      upper: borrowNumbers(),
-    };
-    const wordsPerStep = Math.ceil(CODES_PER_PAUSE / BLOCK_ROWS / this.#width);
-    for (const [part, start] of PART_STARTS.entries()) {
-      const end = Math.min(within.length, (PART_STARTS[part + 1] ?? Number.POSITIVE_INFINITY) / BLOCK_ROWS);
-      if (start / BLOCK_ROWS >= end) break;
-      const coded = this.#encode(query, this.#centers[part] ?? new Float64Array(query.length));
-      for (let word = start / BLOCK_ROWS; word < end; word += wordsPerStep) {
-        const words = this.#boundWords(coded, within, word, Math.min(end, word + wordsPerStep), bounds);
-        yield (words * this.#width) / CODES_PER_US;
+  /**
+   * Gives the sieve the rows among `within` that may be within its limit, and that pass a test. Returns how
+   * many of `within` have a vector.
+   */
+  *scan(query: Float64Array, within: Bits, sieve: Sieve, passes?: Scan["passes"]): Job<number> {
+    const rows = within.slice(0, this.#rows.length);
+    for (let word = 0; word < rows.length; word++) rows[word]! &= this.#rows[word]!;
+    const scan = { rows, sieve, passes, word: 0 };
+    for (let part = 0; part < PART_STARTS.length; part++) {
+      const end = Math.min(rows.length, (PART_STARTS[part + 1] ?? Number.POSITIVE_INFINITY) / BLOCK_ROWS);
+      const count = countRows(rows.subarray(scan.word, end));
+      const usesSigns = !sieve.isExact && count > Math.max(SIGNS_ROWS * (end - scan.word), 4 * BLOCK_ROWS);
+      if (count === 0) scan.word = end;
+      else {
+        const coded = this.#encode(query, this.#centers[part] ?? new Float64Array(query.length), usesSigns);
+        while (scan.word < end) yield this.#scanWords(coded, scan, end) / CODES_PER_US;
       }
     }
-    return bounds;
+    return countRows(rows);
   }
 
   #centerFor(row: number, vector: Float64Array): Float64Array {
@@ -117,7 +145,7 @@ export class VectorColumn {
     return this.#centers[part];
   }
 
-  #encode(query: Float64Array, center: Float64Array): CodedQuery {
+  #encode(query: Float64Array, center: Float64Array, usesSigns: boolean): CodedQuery {
     const codes = new Int16Array(this.#width);
     const centered = query.slice();
     // No sum of products may overflow 32 bits.
@@ -126,26 +154,34 @@ export class VectorColumn {
     const term = isL2 ? found.norm * found.norm : 1 - dot(query, center);
     const size = Math.sqrt(dot(center, center)) + found.norm;
     const slack = ROUNDING * Math.abs(term) + (isL2 ? 0 : CANCELLATION * size * size) + UNDERFLOW;
-    return { ...found, codes, term, factor: isL2 ? 2 : 1, slack };
+    const factor = isL2 ? 2 : 1;
+    const signs = usesSigns ? this.#signs?.encode(centered, factor) : undefined;
+    return { ...found, codes, term, factor, slack, signs };
   }
 
-  /** Returns the number of words that had rows. */
-  #boundWords(query: CodedQuery, within: Bits, first: number, end: number, bounds: Bounds): number {
-    const { rows, lower, upper } = bounds;
-    const { scale, norm, error, term, factor, slack } = query;
+  /** Advances the scan by one step. Returns its work, as a number of codes. */
+  #scanWords(query: CodedQuery, scan: Scan, end: number): number {
+    const { sieve, passes } = scan;
+    const { scale, norm, error, term, factor, slack, signs } = query;
     const facts = this.#facts;
-    const dots = Dots.withQuery(query.codes);
+    const dots = Dots.withQuery(query.codes, signs?.tables);
     const { products } = dots;
-    let words = 0;
-    for (let word = first; word < end; word++) {
-      const block = this.#blocks[word];
-      if (within[word] === 0 || block === undefined) continue;
-      words++;
-      dots.multiply(block, within[word]!);
-      for (let bit = 0, row = BLOCK_ROWS * word; bit < BLOCK_ROWS; bit++, row++) {
+    let codes = 0;
+    for (; scan.word < end && codes < CODES_PER_PAUSE; scan.word++) {
+      const { word } = scan;
+      let rows = scan.rows[word]!;
+      if (signs !== undefined && rows !== 0) {
+        const limit = sieve.limit - term;
+        rows &= this.#signs!.rowsUpTo(limit + slack + ROUNDING * Math.abs(limit), word, signs, dots);
+        codes += SIGNS_ROWS * this.#width;
+      }
+      if (rows === 0) continue;
+      dots.multiply(this.#blocks[word]!, rows);
+      for (; rows !== 0; rows &= rows - 1) {
+        const bit = 31 - Math.clz32(rows & -rows);
+        const row = BLOCK_ROWS * word + bit;
         const at = FACTS * row;
-        if (!hasRow(within, row) || facts[at + SCALE] === 0) continue;
-        rows[word]! |= 1 << bit;
+        codes += this.#width;
         const estimate = term + facts[at + TERM]! - factor * products[bit]! * facts[at + SCALE]! * scale;
         const rowNorm = facts[at + NORM]!;
         const rowError = facts[at + ERROR]! + ROUNDING * rowNorm + UNDERFLOW;
@@ -154,11 +190,12 @@ export class VectorColumn {
           ROUNDING * Math.abs(facts[at + TERM]!) +
           slack;
         const isKnown = Number.isFinite(Math.fround(Math.abs(estimate) + margin));
-        lower[row] = isKnown ? estimate - margin : Number.NEGATIVE_INFINITY;
-        upper[row] = isKnown ? estimate + margin : Number.POSITIVE_INFINITY;
+        const lower = isKnown ? estimate - margin : Number.NEGATIVE_INFINITY;
+        if (lower <= sieve.limit && (passes === undefined || passes(row)))
+          sieve.add(row, lower, isKnown ? estimate + margin : Number.POSITIVE_INFINITY);
       }
     }
-    return words;
+    return codes;
   }
 }
 

@@ -5,6 +5,8 @@
 import { QUIET_MS } from "../../cut-over.ts";
 import { CLOCK_ERROR_MS } from "../../difference.ts";
 import { type Job, JobError, waited } from "../../job.ts";
+import { ClusterStore } from "../../mirror/cluster-store.ts";
+import { RedisStore } from "../../mirror/redis-store.ts";
 import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { dueTimeOf } from "./due-time.ts";
@@ -16,6 +18,7 @@ import { PIECE_MS } from "./spool.ts";
 import type { Target } from "./target.ts";
 import { UnitReader } from "./unit-reader.ts";
 import { ROUND_WEIGHT, type Unit, weightOfUnit } from "./units.ts";
+import { correctVectorSets, countAdditions } from "./vector-sets.ts";
 
 export interface FollowerParts {
   readonly job: Job;
@@ -41,6 +44,8 @@ export class Follower {
   #roundReceivedMs: number | undefined;
   /** From `isSourceQuiet` on, the latest result of `dueTimeOf`. */
   #dueMs: number | undefined;
+  /** The result of `countAdditions` before the vector sets were corrected. */
+  #correctedAdditions: string | undefined;
   #savedMs = 0;
   #haveSlotsMoved = false;
 
@@ -81,8 +86,26 @@ export class Follower {
     }
   }
 
-  /** Follows for a moment, catches up, and tells whether expiry explains all writes of that time. */
+  /**
+   * Follows for a moment, catches up, and tells whether expiry explains all writes of that time. If so, the
+   * target also has the changes of vector sets that the stream lacks.
+   */
   async isSourceQuiet(): Promise<boolean> {
+    const { job, source, target, applier } = this.#parts;
+    if (!target.doubts.has("vectorSets") || job.exclusions?.hasType("vectorset"))
+      return this.#isStreamQuiet();
+    using redis = await RedisStore.open(job, source);
+    const additions = await countAdditions(redis);
+    if (!(await this.#isStreamQuiet())) return false;
+    if (this.#correctedAdditions === undefined) {
+      const cluster = new ClusterStore(job, (await target.database(0)).client);
+      await correctVectorSets(job, redis, cluster, (units) => applier.apply(units));
+      this.#correctedAdditions = additions;
+    }
+    return (await countAdditions(redis)) === this.#correctedAdditions;
+  }
+
+  async #isStreamQuiet(): Promise<boolean> {
     const { job, source } = this.#parts;
     this.#dueMs = 0;
     for (const endMs = job.env.clock.nowMs() + QUIET_MS; job.env.clock.nowMs() < endMs; ) await this.round();

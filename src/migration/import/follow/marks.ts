@@ -16,8 +16,9 @@ export interface Position extends StreamPosition {
  * - `hiddenChanges`: the source has run a command whose changes it may not propagate.
  * - `groups`: the copy has streams, whose consumer groups the source does not propagate exactly.
  * - `deadlines`: the stream has not told all deadlines exactly.
+ * - `vectorSets`: the copy has vector sets, whose updates the source does not propagate.
  */
-export type Doubt = "foreignWrites" | "hiddenChanges" | "groups" | "deadlines";
+export type Doubt = "foreignWrites" | "hiddenChanges" | "groups" | "deadlines" | "vectorSets";
 
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */

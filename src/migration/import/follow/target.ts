@@ -34,6 +34,7 @@ import {
   type Mark,
 } from "./marks.ts";
 import { type Words, wordsOf } from "./units.ts";
+import { mayCreateVectorSet } from "./vector-set-writes.ts";
 
 export interface Database extends Placement {
   readonly client: Client;
@@ -271,6 +272,7 @@ export class Target {
   async apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
     const at = block.commands.findIndex((args) => !fitsRespLimits(args, this.#runner.limits));
     if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
+    if (block.commands.some(mayCreateVectorSet)) this.doubts.add("vectorSets");
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.lastWrite.then(async () => {
       this.#job.signal.throwIfAborted();

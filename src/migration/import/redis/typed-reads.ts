@@ -30,7 +30,9 @@ export interface Caller {
 }
 
 /** Each call reads the value from its start. The iteration throws `Refusal` and `RdbError`. */
-export type TypedValue = { open(): RdbValue } | { pages(): AsyncIterable<Collection> };
+export type TypedValue =
+  | { open(): RdbValue }
+  | { pages(): AsyncIterable<Collection>; readonly stream?: RdbStreamState | undefined };
 
 const PAGE_ELEMENTS = 1000;
 
@@ -94,9 +96,11 @@ class KeyReader {
     const pages = type === "stream" ? await this.#openStream() : () => this.#pages(type);
     const start = pages();
     const first = (await start.next()).value!;
-    if (!(await start.next()).done) return { pages };
+    const stream = first.type === "stream" ? first.state() : undefined;
+    if (!(await start.next()).done) return { pages, stream };
     if (type !== "stream" && [...first.elements].length === 0) return undefined;
     return {
+      stream,
       async *pages() {
         yield first;
       },

@@ -1,4 +1,3 @@
-import { missingModuleNote } from "../../../../protocol/resp/missing-modules.ts";
 import { assert } from "../../../lib/assert.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
@@ -96,10 +95,7 @@ export function findCommand(name: Uint8Array): Command | undefined {
   return entry !== undefined && isSameWord(entry.name, name) ? entry.command : undefined;
 }
 
-/**
- * The error for an unknown command. Clients recognize Redis' text, which ends with a space, so a note on a
- * missing module follows that text.
- */
+/** The error for an unknown command. Clients recognize Redis' text. */
 export function unknownCommand(sent: Arguments): string {
   // The error shows only about 128 characters of the arguments, so the first 64 arguments are enough.
   const args = withoutMarkedSecrets(sent.slice(0, 64));
@@ -108,7 +104,7 @@ export function unknownCommand(sent: Arguments): string {
   for (let i = 1; i < args.length && shown.length < 128; i++) {
     shown += `'${shownText(args[i]!, 128 - shown.length)}' `;
   }
-  return `ERR unknown command '${name}', with args beginning with: ${shown}${missingModuleNote(name) ?? ""}`;
+  return `ERR unknown command '${name}', with args beginning with: ${shown}`;
 }
 
 const POST = Buffer.from("post");

@@ -169,8 +169,8 @@ test("HELLO describes the server, and changes how null is written", async () => 
   const id = await client.take(await client.until(() => client.received.indexOf("\n") + 1 || undefined));
   const fields = (version: number): string =>
     `$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:${version}\r\n` +
-    `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*3\r\n` +
-    ["$6\r\nReJSON", "$2\r\nbf", "$6\r\nsearch"]
+    `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*5\r\n` +
+    ["$6\r\nReJSON", "$2\r\nbf", "$10\r\ntimeseries", "$9\r\nvectorset", "$6\r\nsearch"]
       .map(
         (name) =>
           `${version === 2 ? "*8" : "%4"}\r\n$4\r\nname\r\n${name}\r\n$3\r\nver\r\n:80800\r\n$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n`,

@@ -62,6 +62,7 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
         Math.max(DEFAULT_SERVER_LIMITS.gatherBytesMax, server.stepLimits().stepBytesMax),
       ),
     memory: server.memory,
+    vectorCodes: server.vectorCodes,
     partBytes: server.limits.replyBytesPause / 4,
     wake: ({ node, client }, done) => {
       const reply = (_id: number, response: ClientResponse): void =>

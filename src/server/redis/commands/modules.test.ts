@@ -1,13 +1,11 @@
 import { expect, test } from "bun:test";
-import { missingModuleNote } from "../../../../protocol/resp/missing-modules.ts";
-import { MISSING_COMMANDS } from "../../../../scripts/reference/missing-commands.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 
 const start = serverPerTest();
 
 test("a node reports its modules", async () => {
-  const names = ["ReJSON", "bf", "search"];
+  const names = ["ReJSON", "bf", "timeseries", "vectorset", "search"];
   const { port } = await start();
   using client = await RespClient.connect(port);
   const list = await client.call("MODULE", "LIST");
@@ -17,24 +15,7 @@ test("a node reports its modules", async () => {
   expect<unknown>(info.match(/(?<=^module:name=)\w+(?=,ver=80800,)/gm) ?? []).toEqual(names);
 });
 
-test("a command of a missing module is unknown, and its error names the module", async () => {
-  using client = await RespClient.connect((await start()).port);
-  expect(await client.call("ts.get", "index", "*")).toBe(
-    "-ERR unknown command 'ts.get', with args beginning with: 'index' '*' " +
-      "(Flotilla does not have the Redis module for time series)",
-  );
-  expect(await client.call("EVAL", "return redis.pcall('TS.ADD', 'k', 'a')", "0")).toBe(
-    "-ERR Unknown Redis command called from script (Flotilla does not have the Redis module for time series)",
-  );
-  expect(await client.call("VERIFY")).toBe("-ERR unknown command 'VERIFY', with args beginning with: ");
-});
-
-test("exactly the missing commands of modules get such a note", () => {
-  const names = Object.values(MISSING_COMMANDS).flatMap((missing) => missing.names);
-  expect(names.filter(missingModuleNote)).toEqual(names.filter((name) => /\.|^V/.test(name)));
-});
-
-test("an ACL rule may name the category of a missing module", async () => {
+test("an ACL rule may name the category of a module", async () => {
   using client = await RespClient.connect((await start()).port);
   expect(await client.call("ACL", "SETUSER", "app", "+@all", "-@search", "-@timeseries")).toBe("+OK");
   expect(await client.call("ACL", "SETUSER", "app", "-@graph")).toContain("Unknown command or category");

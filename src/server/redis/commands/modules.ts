@@ -14,6 +14,7 @@ export const MODULES: readonly Module[] = [
   { name: "ReJSON", groups: ["json"] },
   { name: "bf", groups: ["bloom", "cuckoo", "cms", "topk", "tdigest"] },
   { name: "timeseries", groups: ["timeseries"] },
+  { name: "vectorset", groups: ["vectorset"] },
   { name: "search", groups: ["search"] },
 ];
 /** 8.8.0, in the notation of modules. */

@@ -21,7 +21,6 @@ const LEFT_OUT_BY_SERVER: Readonly<Record<string, typeof LEFT_OUT>> = {
   "Redis 8.8": {
     ...LEFT_OUT,
     "group array": "Flotilla lacks the type",
-    "group module": "Flotilla lacks vector sets",
     trimslots: NO_SLOTS,
   },
   "Valkey 9.1": { ...LEFT_OUT, "cluster|flushslot": NO_SLOTS },

@@ -90,7 +90,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         arity: 2,
         flags: ["admin", "noscript"],
         tips: ["nondeterministic_output_order"],
-        summary: "Returns the modules of Redis whose commands are built in: ReJSON, bf and search.",
+        summary:
+          "Returns the modules of Redis whose commands are built in: ReJSON, bf, timeseries, vectorset and search.",
         differences: ["The `path` of each module is empty."],
         answer: (_server, _args, reply) => writeModules(reply),
       },
