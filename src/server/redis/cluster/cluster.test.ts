@@ -421,7 +421,9 @@ function optionsOf(docs: unknown): string[] {
 
 /** Options that Redis or Valkey added after 7.2. */
 const NEWER_OPTIONS: readonly unknown[] =
-  "NOVALUES NOSCORES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON".split(" ");
+  "NOVALUES NOSCORES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON IDMP IDMPAUTO CLAIM".split(
+    " ",
+  );
 
 /**
  * The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options.
