@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { MODULE_SAMPLES } from "../generated/module-samples.ts";
 import { eventually } from "../support/eventually.ts";
 import { endExpiry, randomWrites, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { expectEnd, flotilla } from "../support/in-process-cli.ts";
@@ -79,7 +80,8 @@ describe("an import of a file", () => {
     for (const value of ["a", "b"]) await carts.put("cart", value);
     const path = join(directory, "all.jsonl");
     expectEnd(await flotilla(node, ["export", path]), 0);
-    expectEnd(await flotilla(node, ["import", path]), 0, /kept \d+ existing keys/);
+    const keys = 9 + 2 * Object.keys(MODULE_SAMPLES).length;
+    expectEnd(await flotilla(node, ["import", path]), 0, new RegExp(`kept ${keys} existing keys`));
     const rows = ["import", fileOf("rows.csv", "key,value,ttl", "row,v,1000"), "--ttl-column", "ttl"];
     expectEnd(await flotilla(node, rows), 0);
     await node.client.command(["EXPIRE", "row", 900]);

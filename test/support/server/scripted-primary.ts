@@ -28,12 +28,13 @@ export function scriptedPrimary(
     socket.on("data", (bytes: Buffer) => {
       reader.push(bytes);
       for (let args = reader.next(); args !== undefined; args = reader.next()) {
-        const [name, option, offset] = (args as RespCommand).map((word) => fromUtf8(word));
+        const words = (args as RespCommand).map((word) => fromUtf8(word));
+        const [name, option, offset] = words;
         if (name === "PSYNC" && option === REPLICATION_ID)
           socket.write(Buffer.concat([Buffer.from("+CONTINUE\r\n"), stream.subarray(Number(offset) - 1)]));
         else if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));
         else if (name === "CONFIG") socket.write(config());
-        else if (name === "SCAN") socket.write("*2\r\n$1\r\n0\r\n*0\r\n");
+        else if (name === "SCAN" && words.includes("vectorset")) socket.write("*2\r\n$1\r\n0\r\n*0\r\n");
         else if (name === "FUNCTION") socket.write("*0\r\n");
         else if (option !== "ACK") socket.write(name === "INFO" ? bulk(info) : "+OK\r\n");
       }

@@ -51,8 +51,8 @@ function optionsOf(parts: readonly Documented[] = []): string[] {
 }
 
 function unsupported(name: string, { group, arguments: parts }: Documented): string[] {
-  const options = SUPPORTED.get(name);
-  if (options === undefined) return [group === "array" || group === "module" ? `group ${group}` : name];
+  const options = SUPPORTED.get(name.toLowerCase());
+  if (options === undefined) return [group === "array" ? `group ${group}` : name];
   return optionsOf(parts).flatMap((option) => (options.includes(option) ? [] : [`${name} ${option}`]));
 }
 
