@@ -118,8 +118,8 @@ export const MODULE_FAMILIES: readonly Family[] = [
       TOPK.ADD <a> 1000+[<m>]`,
     pipelined: `
       TOPK.INFO|TOPK.LIST <a>
-      TOPK.ADD|TOPK.QUERY|TOPK.COUNT <a> <m>
-      TOPK.INCRBY <a> <m> 100
+      TOPK.QUERY|TOPK.COUNT|TOPK.ADD <a> <m> -> 0
+      TOPK.INCRBY <a> <m> 100 -> 0
       TOPK.RESERVE <to> <size>; (DEL <to>)`,
   },
   {
@@ -136,9 +136,9 @@ export const MODULE_FAMILIES: readonly Family[] = [
       TDIGEST.BYRANK|TDIGEST.BYREVRANK <a> 100
       TDIGEST.TRIMMED_MEAN <a> 0.1 0.9
       TDIGEST.ADD <a> <n>
-      TDIGEST.MERGE <to> 1 <a> OVERRIDE
+      TDIGEST.MERGE <b> 1 <a> OVERRIDE
       TDIGEST.RESET <b>
-      TDIGEST.CREATE new; (DEL new)`,
+      TDIGEST.CREATE <to>; (DEL <to>)`,
   },
   {
     name: "search",
