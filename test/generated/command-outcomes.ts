@@ -48,7 +48,7 @@ const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
 const INEXACT = /^(p?ttl|dump|memory|object) /;
 
 const NEWER_COMMANDS =
-  /^((bf|json)\..*|hp?(expire(at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|delex|delifeq|digest|increx|msetex|xdelex|xackdel|xnack)$/;
+  /^(xcfgset|xidmprecord|(bf|json)\..*|hp?(expire(at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|delex|delifeq|digest|increx|msetex|xdelex|xackdel|xnack)$/;
 
 /** Whether Redis 7.2 lacks the command or an option of the sample. */
 export function isNewer({ command: { name }, text }: CommandSample): boolean {
@@ -100,6 +100,8 @@ export async function execute(
 export function comparable(sample: CommandSample, reply: string): string {
   if (/^-ERR(?!.*unexpected)/.test(reply) && (REFUSAL.test(reply) || sample.error?.test(reply)))
     return "refused";
+  // Each server has its own revisions.
+  if (sample.command.name === "scandump") return reply.replace(/(\*3\r\n:\d+\r\n.*\r\n:)\d+/s, "$1");
   if (INEXACT.test(sample.text)) return reply.replace(/^([:$])\d.*/s, "$1");
   return sample.type === "stream" ? withoutClock(reply) : reply.replace(/ script: .*/, "");
 }

@@ -25,7 +25,12 @@ const CASES = COMMAND_SAMPLES.filter(
     path,
     type: sample.type,
     hasKeys: sample.keyUses.length > 0,
-    commands: commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
+    commands: [
+      ...(sample.command.name === "ts.deleterule"
+        ? [["TS.CREATERULE", A, B, "AGGREGATION", "sum", "10"]]
+        : []),
+      ...commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
+    ],
   })),
 );
 
