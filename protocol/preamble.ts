@@ -11,7 +11,7 @@ import { ERRORS, type ErrorName, errorName } from "./errors.ts";
 
 /** The lowest and the highest version of the protocol that a node serves to clients. */
 export const PROTOCOL_VERSION = 4;
-export const PROTOCOL_VERSION_MAX = PROTOCOL_VERSION;
+export const PROTOCOL_VERSION_MAX = 5;
 /** The version in a peer's preamble. Nodes compare their feature levels instead, in the hello. */
 export const PEER_VERSION = 1;
 /** Length of a caller's preamble. */
@@ -57,7 +57,7 @@ export type PreambleReply =
 export function encodePreamble(
   role: PreambleRole,
   low = role === "client" ? PROTOCOL_VERSION : PEER_VERSION,
-  high = role === "client" ? PROTOCOL_VERSION_MAX : PEER_VERSION,
+  high = role === "client" ? PROTOCOL_VERSION : PEER_VERSION,
 ): Uint8Array {
   return Uint8Array.of(...MAGIC, ROLE_NUMBERS[role], low, high, 0);
 }

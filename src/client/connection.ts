@@ -15,7 +15,12 @@ import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
-import { encodePreamble, PROTOCOL_VERSION, parsePreambleReply } from "../../protocol/preamble.ts";
+import {
+  encodePreamble,
+  PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MAX,
+  parsePreambleReply,
+} from "../../protocol/preamble.ts";
 import type { StepLimits } from "../../protocol/step-limits.ts";
 import {
   type Clock,
@@ -230,7 +235,7 @@ export class NodeConnection implements ConnectionHandler {
     this.#attempts = this.#attempts.filter((other) => other !== connection);
     this.#dropAttempts();
     this.#connection = connection;
-    connection.send(encodePreamble("client"));
+    connection.send(encodePreamble("client", PROTOCOL_VERSION, PROTOCOL_VERSION_MAX));
   }
 
   received(connection: Connection, bytes: Uint8Array): void {

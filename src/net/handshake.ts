@@ -5,6 +5,7 @@ import {
   PEER_VERSION,
   PREAMBLE_FIRST_BYTE,
   PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MAX,
   parsePreamble,
 } from "../../protocol/preamble.ts";
 import type { Connection, Env, Log } from "../env/env.ts";
@@ -21,7 +22,7 @@ import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 export interface ProtocolAcceptor {
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
   acceptRedis(connection: Connection, deadlineMs: number): ServerConnection | undefined;
-  acceptClient(connection: Connection): ServerConnection | undefined;
+  acceptClient(connection: Connection, version: number): ServerConnection | undefined;
   acceptPeer(connection: Connection): ServerConnection | undefined;
 }
 
@@ -93,17 +94,19 @@ export class Handshake implements ServerConnection {
       return;
     }
     const { role, low, high } = preamble;
-    const version = role === "client" ? PROTOCOL_VERSION : PEER_VERSION;
-    if (low > version) {
+    const [lowest, highest] =
+      role === "client" ? [PROTOCOL_VERSION, PROTOCOL_VERSION_MAX] : [PEER_VERSION, PEER_VERSION];
+    if (low > highest) {
       this.#refuse(
         "UNSUPPORTED_VERSION",
-        `this node speaks version ${version}, the caller ${low} to ${high}`,
+        `this node speaks versions ${lowest} to ${highest}, the caller ${low} to ${high}`,
       );
       return;
     }
-    this.#connection.send(encodePreambleReply(undefined, Math.min(high, version)));
+    const version = Math.min(high, highest);
+    this.#connection.send(encodePreambleReply(undefined, version));
     const rest = all.subarray(preamble.length);
-    if (high < version) {
+    if (version < lowest) {
       this.#logRefusal("UNSUPPORTED_VERSION", UPGRADE_CLIENT);
       this.#outdated = new OutdatedClient(this.#connection);
       this.#outdated.received(rest);
@@ -111,7 +114,7 @@ export class Handshake implements ServerConnection {
     }
     const accepted =
       role === "client"
-        ? this.#acceptor.acceptClient(this.#connection)
+        ? this.#acceptor.acceptClient(this.#connection, version)
         : this.#acceptor.acceptPeer(this.#connection);
     if (rest.length > 0) accepted?.received(rest);
   }

@@ -42,7 +42,7 @@ async function responsesOf(client: RawClient): Promise<readonly unknown[]> {
 
 test.each([
   [CLIENT, 1, 4, 4],
-  [CLIENT, 4, 9, 4],
+  [CLIENT, 4, 9, 5],
   [PEER, 1, 1, 1],
 ])("role %d with versions %d to %d gets version %d", async (role, low, high, version) => {
   const { port } = await start();

@@ -1,5 +1,6 @@
 /** The engine of the previous release reads today's stores, and today's server has its Redis replies. */
 import { expect, test } from "bun:test";
+import { connect } from "../../src/client/client.ts";
 import { consoleLog } from "../../src/env/console-log.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -82,6 +83,25 @@ for (const { version, commit, root } of await releasedSources()) {
     ]);
     expect(entries).toEqual([...engineEntries(), ["z", "new"]]);
     await again.close();
+  });
+
+  test(`the client library of ${version} is told to upgrade when it meets a newer type`, async () => {
+    const address = `127.0.0.1:${(await startServer()).port}`;
+    const earlier: { connect: typeof connect } = await import(`${root}/src/client/client.ts`);
+    await using old = await earlier.connect(address);
+    await using current = await connect(address);
+    const watcher = old.watch({ prefix: "" });
+    await watcher.ready;
+    await old.put("plain", "1");
+    await old.command(["TS.ADD", "series", 1, 1]);
+
+    const types = (client: typeof old, prefix: string) =>
+      Array.fromAsync(client.scan({ prefix, withTypes: true }), ({ type }) => type);
+    const refusal = { code: "UNSUPPORTED_VERSION", message: expect.stringContaining("know time series") };
+    await expect(types(old, "")).rejects.toMatchObject(refusal);
+    await expect(Array.fromAsync(watcher)).rejects.toMatchObject(refusal);
+    expect(await types(old, "p")).toEqual([undefined]);
+    expect(await types(current, "")).toEqual([undefined, "timeseries"]);
   });
 
   test.each(["REDIS_CASES", "OWN_CASES"] as const)(

@@ -21,6 +21,7 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
+import { PROTOCOL_VERSION } from "../../../protocol/preamble.ts";
 import type { Connection } from "../../env/env.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { type Access, REMOTE_WITHOUT_LOGIN, UNKNOWN_USERS } from "../../net/access.ts";
@@ -38,6 +39,7 @@ import type { RequestSampler, Sample } from "../activity/request-sampler.ts";
 import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";
 import { ClientIdentity } from "../client-identity.ts";
 import { DeferredReads } from "../deferred-reads.ts";
+import { withoutNewTypes } from "./new-types.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
 
 export interface ClientConnectionParts extends ConnectionDependencies {
@@ -52,8 +54,9 @@ export function serveClient(
   connection: Connection,
   parts: ClientConnectionParts,
   flushQueue: FlushQueue,
+  version: number,
 ): ServerConnection {
-  return new ClientConnection(connection, parts, flushQueue).connection;
+  return new ClientConnection(connection, parts, flushQueue, version).connection;
 }
 
 const UNKNOWN_CLIENT = errorResponse("UNAUTHENTICATED", "the cluster has users: authenticate first");
@@ -93,6 +96,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly connection: BufferedConnection;
   readonly #parts: ClientConnectionParts;
   readonly #identity: ClientIdentity;
+  readonly #knowsAllTypes: boolean;
   #routing: Routing = "redirect";
   #inFlight = 0;
   /**
@@ -135,7 +139,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   #blocked: Frame | undefined;
 
-  constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
+  constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue, version: number) {
+    this.#knowsAllTypes = version > PROTOCOL_VERSION;
     this.input = new FrameReader(parts.limits.writeFrameBytesMax);
     this.#parts = parts;
     this.connection = new BufferedConnection(connection, this, parts, flushQueue);
@@ -220,7 +225,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
-    this.#answer(slot, response);
+    this.#answer(slot, this.#knowsAllTypes ? response : withoutNewTypes(read, response));
   }
 
   withdraws(_slot: number, isDelayed: boolean): boolean {
