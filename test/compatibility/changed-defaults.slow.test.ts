@@ -82,7 +82,8 @@ describe.each(await releasedNodes())("$version", ({ main }) => {
     withReleased(async (cluster) => {
       await restart(cluster, "n1");
       const run = (...args: string[]) => cli([cluster.node("n1").address], ...args);
-      expect((await run("auto-split")).output).toBe("auto-split is off\n");
+      // The command may ask any node, and those of the old version say "on".
+      expect((await cluster.status(cluster.node("n1"))).splitting?.autoSplit).toBe(false);
       expect((await run("auto-split", "on")).output).toBe("auto-split is on\n");
       for (const id of ["n2", "n3"]) await restart(cluster, id);
       await untilUpgraded(cluster);
