@@ -14,22 +14,27 @@ const READ_MS = 5;
 let node: MemoryNode;
 afterEach(() => node.node.stop());
 
-/** Lets each read of a table take `READ_MS` on the returned clock, whose timers follow it. */
+/**
+ * Lets each read of a table take `READ_MS` on the returned clock. Its timers count those reads and the turns
+ * of the event loop, but not the real time that a busy machine adds to a turn.
+ */
 function slowDown(fs: MemoryFileSystem): Clock {
   const clock = pushableClock();
+  let readMs = 0;
   const open = fs.open.bind(fs);
   fs.open = (path, mode) => {
     const file = open(path, mode);
     const read: typeof file.read = (...args) => {
       clock.push(READ_MS);
+      readMs += READ_MS;
       return file.read(...args);
     };
     return mode === "read" ? { ...file, cached: undefined, read } : file;
   };
   const timer: Clock["timer"] = (delayMs, callback) => {
-    const dueMs = clock.nowMs() + delayMs;
+    let dueMs = readMs + delayMs;
     const check = (): void => {
-      if (clock.nowMs() >= dueMs) callback();
+      if (readMs >= dueMs--) callback();
       else next = clock.timer(1, check);
     };
     let next = clock.timer(0, check);
