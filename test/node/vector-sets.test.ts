@@ -2,6 +2,7 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { type CommandArgument, connect } from "../../src/client/client.ts";
 import { Nearest } from "../../src/data/vector-sets/nearest.ts";
+import { WorkMeter } from "../../src/data/work-meter.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { SetCodes } from "../../src/search/vector/set-codes.ts";
 import { embeddings } from "../support/search/embeddings.ts";
@@ -77,6 +78,32 @@ test("a search of several segments reads few rows, and finds nearly all neighbor
   expect(found).toBeGreaterThan(295);
   expect(scans).not.toHaveBeenCalled();
   expect(reads.mock.calls.length).toBeLessThan(60 * 60);
+});
+
+test.each([
+  ["many terms", "", Array.from({ length: 300 }, (_, n) => `.n == ${1000 * n + 7}`).join(" or ")],
+  ["long attributes", LONG, ".n == 7"],
+])("a search can pause between the tests of a filter with %s", async (key, long, filter) => {
+  await fill(key, 300);
+  await Promise.all(
+    Array.from({ length: 300 }, (_, n) => run("VSETATTR", key, `e${n}`, JSON.stringify({ long, n }))),
+  );
+  await expectExact(key, "FILTER", filter);
+  await expectExact(key, "FILTER", `!(${filter})`);
+  const { search } = SetCodes.prototype;
+  using charges = spyOn(WorkMeter.prototype, "chargeBytes");
+  using searches = spyOn(SetCodes.prototype, "search");
+  let chargesMax = 0;
+  searches.mockImplementation(function* (this: SetCodes, name, nearest) {
+    charges.mockClear();
+    for (const _ of search.call(this, name, nearest)) {
+      chargesMax = Math.max(chargesMax, charges.mock.calls.length);
+      yield;
+      charges.mockClear();
+    }
+  });
+  expect(await run("VSIM", key, ...draw(), "FILTER", filter)).toEqual(["e7"]);
+  expect(chargesMax).toBeLessThan(30);
 });
 
 test("the codes of a discarded transaction or a replaced key mislead no search", async () => {

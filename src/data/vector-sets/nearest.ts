@@ -5,13 +5,15 @@ import { HELD_ITEM_BYTES } from "../work-meter.ts";
 import { decodeElement, type Element, type VectorSet } from "./vector-set.ts";
 import { distanceFrom } from "./vectors.ts";
 
+/** Gets attributes with one character for each byte. With `isHurried`, a slow test gives `undefined`. */
+export type Filter = (attributes: string, isHurried?: boolean) => boolean | undefined;
+
 export interface Query {
   /** In the stored form. */
   readonly vector: Uint8Array;
   readonly count: number;
   readonly distanceMax: number;
-  /** Gets attributes with one character for each byte. */
-  readonly filter?: ((attributes: string) => boolean) | undefined;
+  readonly filter?: Filter | undefined;
   /** Whether the search must miss no neighbor. */
   readonly isExact: boolean;
 }

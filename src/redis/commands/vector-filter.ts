@@ -1,4 +1,5 @@
 /** The expressions of `VSIM ... FILTER`, such as `.year >= 1980 and .genre in ["drama", "crime"]`. */
+import type { Filter } from "../../data/vector-sets/nearest.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { shownText } from "../arguments.ts";
@@ -15,6 +16,8 @@ const FILTER_BYTES_MAX = 1024 * 1024;
 /** Parsing and evaluation are recursive, so this also bounds their depth. */
 const TOKENS_MAX = 4096;
 const NUMBER_BYTES_MAX = 255;
+/** The work of a test that takes a few microseconds. */
+const QUICK_BYTES_MAX = 4096;
 
 const both: Operation = (a, b) => isTrue(a) && isTrue(b);
 const either: Operation = (a, b) => isTrue(a) || isTrue(b);
@@ -54,14 +57,17 @@ const STRING = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
  * Returns a test of attributes. It fails if they are empty, or lack any member that the expression selects.
  * Throws `CommandError`.
  */
-export function compileFilter(expression: Uint8Array, work: Work): (attributes: string) => boolean {
+export function compileFilter(expression: Uint8Array, work: Work): Filter {
   if (expression.length > FILTER_BYTES_MAX) fail(`ERR a FILTER may have at most ${FILTER_BYTES_MAX} bytes`);
   const names: string[] = [];
   const evaluate = parse(tokensOf(expression, names)) ?? syntaxError(expression, 0);
   const members: Value[] = [];
-  return (attributes) => {
-    const bytes = 16 * expression.length + expression.length * (attributes.length >> 4) + attributes.length;
-    if (bytes > 4096) work.chargeBytes(bytes);
+  return (attributes, isHurried) => {
+    const bytes = expression.length * (16 + (attributes.length >> 4)) + 8 * attributes.length;
+    if (bytes > QUICK_BYTES_MAX) {
+      if (isHurried) return undefined;
+      work.chargeBytes(bytes);
+    }
     for (let at = 0; at < names.length; at++) {
       const member = memberOf(attributes, names[at]!);
       if (member === undefined) return false;

@@ -69,9 +69,9 @@ export class SetCodes implements VectorCodes {
         if (nearest.limit < DISTANCE_MAX) candidates.lowerTo(nearest.limit + ROUNDING);
       };
       tighten();
-      segment.scan(nearest, end, direction, candidates);
+      const untested = segment.scan(nearest, end, direction, candidates);
       for (const row of candidates.take()) {
-        nearest.read(first + row);
+        if (!untested.has(row) || query.filter!(untested.get(row)!)) nearest.read(first + row);
         yield tighten();
       }
       yield;
@@ -158,20 +158,24 @@ class Segment {
     }
   }
 
+  /** Leaves slow tests to the caller, which can pause. Returns the attributes that it has of those rows. */
   scan(
     { set, query: { filter } }: Nearest,
     end: number,
     direction: Float64Array,
     candidates: Candidates,
-  ): void {
+  ): ReadonlyMap<number, string> {
     const count = end - this.#first;
     const within = new Int32Array(Math.ceil(count / 32)).fill(-1);
     if (count % 32 > 0) within[count >> 5] = ~(-1 << count);
-    const passes =
-      filter &&
-      ((row: number): boolean =>
-        filter(this.#attributes[row] ?? nameOfBytes(set.at(this.#first + row).attributes)));
-    for (const us of this.#column.scan(direction, within, candidates, passes))
+    const untested = new Map<number, string>();
+    const passes = (row: number): boolean | undefined => {
+      const attributes = this.#attributes[row];
+      if (attributes === undefined) return undefined;
+      return filter!(attributes, true) ?? void untested.set(row, attributes);
+    };
+    for (const us of this.#column.scan(direction, within, candidates, filter && passes))
       set.collection.work.chargeBytes(BYTES_PER_US * us);
+    return untested;
   }
 }

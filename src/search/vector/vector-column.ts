@@ -45,7 +45,8 @@ type Kind = Pick<Space, "dimensions" | "metric" | "algorithm">;
 interface Scan {
   readonly rows: Bits;
   readonly sieve: Sieve;
-  readonly passes: ((row: number) => boolean) | undefined;
+  /** A row for which it returns `undefined` gets no upper bound, so that it displaces no other. */
+  readonly passes: ((row: number) => boolean | undefined) | undefined;
   word: number;
 }
 
@@ -191,8 +192,9 @@ export class VectorColumn {
           slack;
         const isKnown = Number.isFinite(Math.fround(Math.abs(estimate) + margin));
         const lower = isKnown ? estimate - margin : Number.NEGATIVE_INFINITY;
-        if (lower <= sieve.limit && (passes === undefined || passes(row)))
-          sieve.add(row, lower, isKnown ? estimate + margin : Number.POSITIVE_INFINITY);
+        const verdict = lower <= sieve.limit && (passes === undefined || passes(row));
+        if (verdict !== false)
+          sieve.add(row, lower, isKnown && verdict ? estimate + margin : Number.POSITIVE_INFINITY);
       }
     }
     return codes;
