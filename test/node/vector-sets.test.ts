@@ -1,9 +1,11 @@
 /** VSIM with the codes that a node keeps of its vector sets, against a comparison with every vector. */
-import { afterAll, expect, spyOn, test } from "bun:test";
+import { afterAll, expect, mock, spyOn, test } from "bun:test";
 import { type CommandArgument, connect } from "../../src/client/client.ts";
 import { Nearest } from "../../src/data/vector-sets/nearest.ts";
-import { WorkMeter } from "../../src/data/work-meter.ts";
+import { UNMETERED, WorkMeter } from "../../src/data/work-meter.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { compileFilter } from "../../src/redis/commands/vector-filter.ts";
 import { SetCodes } from "../../src/search/vector/set-codes.ts";
 import { embeddings } from "../support/search/embeddings.ts";
 import { testSeed } from "../support/seed.ts";
@@ -104,6 +106,15 @@ test.each([
   });
   expect(await run("VSIM", key, ...draw(), "FILTER", filter)).toEqual(["e7"]);
   expect(chargesMax).toBeLessThan(30);
+});
+
+test("a long list in a filter costs no more for each element than a short one", () => {
+  const work = { ...UNMETERED, chargeBytes: mock() };
+  const items = [...Array.from({ length: 10_000 }, (_, n) => n + 1), "a", "-5"];
+  const passes = compileFilter(utf8(`.n in ${JSON.stringify(items)}`), work);
+  const found = ["7", '"7"', "-5", '"a"'];
+  expect([...found, "0.5", '"b"', '"-5.0"', "null"].filter((n) => passes(`{"n":${n}}`))).toEqual(found);
+  expect(work.chargeBytes).not.toHaveBeenCalled();
 });
 
 test("the codes of a discarded transaction or a replaced key mislead no search", async () => {

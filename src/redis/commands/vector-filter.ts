@@ -5,8 +5,10 @@ import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { shownText } from "../arguments.ts";
 import { parseLenientDouble } from "../lenient-double.ts";
 import { fail } from "./module-parts.ts";
-import { memberOf, type Value } from "./vector-attributes.ts";
+import { type Value as Attribute, memberOf } from "./vector-attributes.ts";
 
+/** A list of the expression is a function that tells whether it has an item. */
+type Value = Attribute | ((item: Value) => boolean);
 /** Gets the values of the expression's selectors. */
 type Evaluate = (members: readonly Value[]) => Value;
 type Token = string | Evaluate;
@@ -32,10 +34,10 @@ const LEVELS: readonly Readonly<Record<string, Operation>>[] = [
     "<=": (a, b) => numberOf(a) <= numberOf(b),
     ">": (a, b) => numberOf(a) > numberOf(b),
     ">=": (a, b) => numberOf(a) >= numberOf(b),
-    in: (a, b) =>
-      typeof b === "string"
-        ? typeof a === "string" && b.includes(a)
-        : Array.isArray(b) && b.some((item) => areEqual(a, item)),
+    in: (a, b) => {
+      if (typeof b === "string") return typeof a === "string" && b.includes(a);
+      return typeof b === "function" ? b(a) : Array.isArray(b) && b.some((item) => areEqual(a, item));
+    },
   },
   { "+": (a, b) => numberOf(a) + numberOf(b), "-": (a, b) => numberOf(a) - numberOf(b) },
   {
@@ -59,11 +61,11 @@ const STRING = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
  */
 export function compileFilter(expression: Uint8Array, work: Work): Filter {
   if (expression.length > FILTER_BYTES_MAX) fail(`ERR a FILTER may have at most ${FILTER_BYTES_MAX} bytes`);
-  const names: string[] = [];
-  const evaluate = parse(tokensOf(expression, names)) ?? syntaxError(expression, 0);
+  const { tokens, names, listBytes } = tokensOf(expression);
+  const evaluate = parse(tokens) ?? syntaxError(expression, 0);
   const members: Value[] = [];
   return (attributes, isHurried) => {
-    const bytes = expression.length * (16 + (attributes.length >> 4)) + 8 * attributes.length;
+    const bytes = (expression.length - listBytes) * (16 + (attributes.length >> 4)) + 8 * attributes.length;
     if (bytes > QUICK_BYTES_MAX) {
       if (isHurried) return undefined;
       work.chargeBytes(bytes);
@@ -77,11 +79,12 @@ export function compileFilter(expression: Uint8Array, work: Work): Filter {
   };
 }
 
-/** Adds the names of the selectors to `names`. */
-function tokensOf(expression: Uint8Array, names: string[]): Token[] {
+/** `names` are those of the selectors, and `listBytes` is the length of all lists. */
+function tokensOf(expression: Uint8Array): { tokens: Token[]; names: string[]; listBytes: number } {
   const text = nameOfBytes(expression);
   const tokens: Token[] = [];
-  let at = 0;
+  const names: string[] = [];
+  let [at, listBytes] = [0, 0];
 
   function take(pattern: RegExp): string | undefined {
     pattern.lastIndex = at;
@@ -98,13 +101,20 @@ function tokensOf(expression: Uint8Array, names: string[]): Token[] {
   }
 
   function list(): Value {
-    const items: Value[] = [];
+    const start = at;
+    const items = new Set<Value>();
     for (take(SPACES); !take(/]/y); take(SPACES)) {
-      items.push(scalar());
+      items.add(scalar());
       take(SPACES);
       if (!take(/,/y) && text[at] !== "]") syntaxError(expression, at);
     }
-    return items;
+    listBytes += at - start;
+    const numbers = new Set(items.values().map(numberOf));
+    // The rules are those of `areEqual`.
+    return (item) =>
+      typeof item === "string"
+        ? items.has(item) || items.has(numberOf(item))
+        : item !== null && numbers.has(numberOf(item));
   }
 
   function token(): Token {
@@ -124,7 +134,7 @@ function tokensOf(expression: Uint8Array, names: string[]): Token[] {
   for (take(SPACES); at < text.length; take(SPACES))
     if (tokens.push(token()) > TOKENS_MAX)
       fail(`ERR a FILTER may have at most ${TOKENS_MAX} operators and operands`);
-  return tokens;
+  return { tokens, names, listBytes };
 }
 
 /** Returns `undefined` if the tokens form no expression. */
