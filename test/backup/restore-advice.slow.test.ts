@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { LOWEST_LEVEL } from "../../protocol/feature-level.ts";
 import { findBackup, formatTime } from "../../src/backup/format/backups.ts";
 import { segmentName } from "../../src/backup/format/manifest.ts";
 import { verifyBackup } from "../../src/backup/format/verify.ts";
@@ -260,4 +261,21 @@ test("a restore warns of the user default, and fails if its own user loses permi
       expect.stringMatching(/user default.*--skip-users/),
     ]);
   });
+});
+
+test("a cluster below level 10 gets no type that the previous release lacks", async () => {
+  using store = new TestStore();
+  await using source = await startCluster();
+  await using target = await startCluster();
+  await source.client.command(["VADD", "vectors", "VALUES", 1, 1, "a"]);
+  await takeBackup(source.client, store);
+  const { handler } = target.nodes[0]!;
+  handler.topology = { ...(await handler.ownTopology()), featureLevel: LOWEST_LEVEL.level };
+  await expect(restore(store, target.client, testJob())).rejects.toThrow("0.10.0 on all nodes");
+  expect(await handler.keys()).toEqual([]);
+
+  await source.client.command(["SET", "vectors", "none"]);
+  using later = new TestStore();
+  await takeBackup(source.client, later);
+  expect(await restore(later, target.client, testJob())).toMatchObject({ keys: 1 });
 });

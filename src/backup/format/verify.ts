@@ -1,4 +1,5 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
+import { LAST_TYPE_OF_LEVEL_9 } from "../../../protocol/key-types.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import { holdsReceipts, ownerOf } from "../../../protocol/log/receipt-keyspaces.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
@@ -25,6 +26,7 @@ export interface BackupReport {
   readonly revisionMax: number;
   /** Whether a field of a hash has a deadline. */
   readonly hasFieldDeadlines: boolean;
+  readonly hasTypesOfLevel10: boolean;
   /** The size of the longest value, as far as it matters for the limit of a cluster. */
   readonly valueBytes: number;
   /** The earliest first. */
@@ -105,6 +107,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
     hasFieldDeadlines: history.hasFieldDeadlines,
+    hasTypesOfLevel10: history.hasTypesOfLevel10,
     valueBytes: history.valueBytes,
     events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
     flushes: history.flushes,
@@ -131,6 +134,7 @@ class History {
   lastWriteMs = 0;
   valueBytes = 0;
   hasFieldDeadlines = false;
+  hasTypesOfLevel10 = false;
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
 
@@ -159,6 +163,7 @@ class History {
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
     this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
+    this.hasTypesOfLevel10 ||= value[0]! > LAST_TYPE_OF_LEVEL_9;
   }
 
   keyspaces(): Keyspace[] {

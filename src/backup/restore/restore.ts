@@ -1,6 +1,7 @@
 /** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
 
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
+import { LEVEL_10 } from "../../../protocol/feature-level.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
@@ -124,6 +125,11 @@ async function prepare(
       `the backup has a value of ${report.valueBytes} bytes, and the cluster allows ${bulkBytesMax}; raise --step-mib to ${needed} on all nodes`,
     );
   }
+  if (report.hasTypesOfLevel10 && ((await client.topology()).featureLevel ?? 0) < LEVEL_10.level)
+    throw new JobError(
+      "BAD_REQUEST",
+      `the backup has data types that need Flotilla ${LEVEL_10.since} on all nodes; start every member of the cluster with that version`,
+    );
   const saved = catalogUntil({ backup, report }, untilMs);
   if (!options.skipsUsers) await expectProtection(client, saved);
   reportOmissions(job, { backup, report }, saved, options.untilMs ?? backup.untilMs);
