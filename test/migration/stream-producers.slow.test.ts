@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { cli } from "../support/cli.ts";
 import { ExportProcess, FollowProcess, MANAGED_OPTIONS, SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { flotilla as inProcess } from "../support/in-process-cli.ts";
+import { startNode } from "../support/module-keys.ts";
 import { empty } from "../support/redis-round-trip.ts";
 import { testSeed } from "../support/seed.ts";
 import { type Peer, peerNamed, run, startPeer } from "../support/server/redis-peers.ts";
@@ -74,6 +76,20 @@ describe.skipIf(program === undefined)("the records of idempotent producers", ()
     await fill(redis.client);
     const { code, errors } = await cli(cluster().addresses(), "import", redis.url);
     expect([code, errors.match(/altered key .* idempotent producers/g)?.length], errors).toEqual([1, 2]);
+  });
+
+  test("are reported once by a mirror that cannot use DUMP, and not by compare", async () => {
+    await using node = await startNode();
+    await using redis = await start(...MANAGED_OPTIONS, "--rename-command", "DUMP", "");
+    const add = (message: string): Word[] => ["XADD", "s", "IDMP", "p", message, "*", "f", "v"];
+    await run(redis.client, [["SELECT", "3"], add("1")]);
+    const write = () => run(redis.client, [add("2")]);
+    const { code, text } = await inProcess(node, ["import", redis.url, "--follow"], write);
+    expect([code, text.match(/altered .*?:(?= the records)/g)], text).toEqual([
+      1,
+      ['altered keyspace 3, key "s":'],
+    ]);
+    expect(await inProcess(node, ["compare", redis.url])).toMatchObject({ code: 0 });
   });
 
   test.each([

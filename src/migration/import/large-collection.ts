@@ -14,6 +14,7 @@ import { StagingKey } from "./staging-key.ts";
 
 const CLAIMS_IN_FLIGHT = 1000;
 const RECORDS_IN_FLIGHT = 250;
+export const UNREAD_RECORDS = "the records of its idempotent producers can be read only with DUMP";
 
 /** Returns `false` if the key exists, and was kept. */
 export async function writeInChunks(
@@ -59,12 +60,7 @@ export async function writeInChunks(
 }
 
 export function reportFlaws(job: Job, key: Uint8Array, { wrongLength, unreadRecords }: RdbStreamState): void {
-  if (unreadRecords)
-    job.omissions.add(
-      "altered",
-      { key },
-      "the records of its idempotent producers can be read only with DUMP",
-    );
+  if (unreadRecords) job.omissions.add("altered", { key }, UNREAD_RECORDS);
   if (wrongLength === undefined) return;
   job.warn(
     `the stream ${quoteKey(key)} has the stored length ${wrongLength}, which is not the number of its entries; all entries are imported, and the length is corrected`,

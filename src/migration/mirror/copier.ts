@@ -6,6 +6,7 @@ import { inBlocks } from "../import/follow/blocks.ts";
 import { piecesOfPages } from "../import/follow/key-copies.ts";
 import { type Words, weightOf, wordsOf } from "../import/follow/units.ts";
 import { commandsOfValue, restoring } from "../import/follow/value-commands.ts";
+import { UNREAD_RECORDS } from "../import/large-collection.ts";
 import { keyspaceOf } from "../import/redis/found-items.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
@@ -124,6 +125,12 @@ export class Copier {
         if (pending.bytes > bytesMax) this.#backlog.retry(pending);
         else copies.push({ pending, key: keys[at]!, found });
       }
+    }
+    for (const { pending, key, found } of copies) {
+      const id = `records ${pending.name}`;
+      if (found !== undefined && "pages" in found && found.stream?.unreadRecords)
+        this.#job.omissions.hold(id, "altered", { keyspace: keyspaceOf(database), key }, UNREAD_RECORDS);
+      else this.#job.omissions.withdraw(id);
     }
     if (batch[0]!.checksFirst) copies = (await this.#finishEqual(copies, read)).map(([copy]) => copy);
     const errors = await this.#write(database, copies);

@@ -6,7 +6,6 @@ import type { RdbChunks, RdbGroup } from "../../redis/rdb/value.ts";
 import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import type { Source } from "../import/follow/source.ts";
 import { upper, type Words } from "../import/follow/units.ts";
-import { reportFlaws } from "../import/large-collection.ts";
 import { errorOfKey, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Databases, noteDenial } from "../import/redis/databases.ts";
 import { keyspaceOf } from "../import/redis/found-items.ts";
@@ -169,7 +168,6 @@ export class RedisStore implements Store {
     }
     const value = await readByType(this.#callerOf(channel, database), this.#job.env.clock, key, problem);
     if (value === undefined || value instanceof Refusal) return value;
-    if ("pages" in value && value.stream?.unreadRecords) reportFlaws(this.#job, key, value.stream);
     return { ...value, deadlineMs: deadlineOf(time, baseMs), bytes: 0 };
   }
 

@@ -3,11 +3,11 @@ import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource, type ByteSource } from "../../redis/rdb/byte-source.ts";
 import { openValue } from "../../redis/rdb/found-value.ts";
-import type { RdbValue } from "../../redis/rdb/value.ts";
 import { DEADLINE_MS_MAX } from "../difference.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import { findInPayload, isSeries, NO_KEY } from "../import/redis/database-scan.ts";
-import { type Collection, Refusal } from "../items.ts";
+import type { TypedValue } from "../import/redis/typed-reads.ts";
+import { Refusal } from "../items.ts";
 
 export interface Store {
   /** For messages, such as `the cluster` or `10.0.0.1:6379`. */
@@ -51,7 +51,7 @@ export type StoredKey = {
   readonly isSeries?: boolean;
   /** The result of DUMP, if it is in memory. */
   readonly payload?: Uint8Array | undefined;
-} & ({ open(): RdbValue } | { pages(): AsyncIterable<Collection> });
+} & TypedValue;
 
 /**
  * The result of `readSmall` for a key that needs `Store.readLarge`: a large one, or one without a payload.
