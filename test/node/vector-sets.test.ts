@@ -108,6 +108,18 @@ test.each([
   expect(chargesMax).toBeLessThan(30);
 });
 
+test.each([1, -1])("similar vectors tie by name, although their cosine may lie beyond %d", async (sign) => {
+  const key = `ties${sign}`;
+  const similar = (factor: number) => [
+    ...["VALUES", 64],
+    ...Array.from({ length: 64 }, (_, at) => factor * (1 + (at % 7) + random.float() / 20)),
+  ];
+  await Promise.all(Array.from({ length: 300 }, (_, n) => run("VADD", key, ...similar(1), `e${n}`)));
+  const vector = similar(sign);
+  const search = () => run("VSIM", key, ...vector, "TRUTH", "COUNT", sign > 0 ? 3 : 290);
+  expect(await search()).toEqual(await withoutCodes(search));
+});
+
 test("a long list in a filter costs no more for each element than a short one", () => {
   const work = { ...UNMETERED, chargeBytes: mock() };
   const items = [...Array.from({ length: 10_000 }, (_, n) => n + 1), "a", "-5"];

@@ -49,7 +49,7 @@ export class SetCodes implements VectorCodes {
     const spans = Math.ceil(SEGMENT_CODES_MAX / dimensions / SPAN_ROWS);
     const rowsMax = Math.min(SEGMENT_ROWS_MAX, SPAN_ROWS * spans);
     const direction = directionOf(query.vector, settings, new Float64Array(dimensions));
-    const candidates = new Candidates(query.count, query.isExact);
+    const candidates = new ClampedCandidates(query.count, query.isExact);
     // A script or transaction cannot pause, and building takes several times as long as reading.
     let buildsLeft = set.collection.work.isShared ? 1 : Number.POSITIVE_INFINITY;
     for (let first = 0; first < size; first += rowsMax) {
@@ -65,14 +65,11 @@ export class SetCodes implements VectorCodes {
       // Other searches may have put their own rows there during the pauses. None runs from here to the scan's
       // end.
       for (const _ of segment.update(set, end, false));
-      const tighten = (): void => {
-        if (nearest.limit < DISTANCE_MAX) candidates.lowerTo(nearest.limit + ROUNDING);
-      };
-      tighten();
+      candidates.lowerTo(nearest.limit);
       const untested = segment.scan(nearest, end, direction, candidates);
       for (const row of candidates.take()) {
         if (!untested.has(row) || query.filter!(untested.get(row)!)) nearest.read(first + row);
-        yield tighten();
+        yield candidates.lowerTo(nearest.limit);
       }
       yield;
     }
@@ -112,6 +109,13 @@ export class SetCodes implements VectorCodes {
   #drop(id: string): void {
     this.bytes -= this.#segments.get(id)?.bytes ?? 0;
     this.#segments.delete(id);
+  }
+}
+
+/** The bounds of a row may lie beyond the range of distances, at whose ends all such rows tie. */
+class ClampedCandidates extends Candidates {
+  override lowerTo(limit: number): void {
+    if (limit + ROUNDING < DISTANCE_MAX) super.lowerTo(Math.max(0, limit) + ROUNDING);
   }
 }
 
