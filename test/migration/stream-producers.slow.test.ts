@@ -92,6 +92,24 @@ describe.skipIf(program === undefined)("the records of idempotent producers", ()
     expect(await inProcess(node, ["compare", redis.url])).toMatchObject({ code: 0 });
   });
 
+  test("are followed by a mirror after commands that send no notification", async () => {
+    await using node = await startNode();
+    await using redis = await start(...MANAGED_OPTIONS);
+    await run(
+      redis.client,
+      ["configured", "recorded"].map((key) => ["XADD", key, "9000000000000-1", "f", "v"]),
+    );
+    const write = () =>
+      run(redis.client, [
+        ["XCFGSET", "configured", "IDMP-DURATION", "777"],
+        ["XIDMPRECORD", "recorded", "p", "1", "9000000000000-1"],
+      ]);
+    expect(await inProcess(node, ["import", redis.url, "--follow"], write)).toMatchObject({ code: 0 });
+    using client = await RespClient.connect(Number(node.address.split(":")[1]));
+    expect(await client.call("XINFO", "STREAM", "configured")).toContain("idmp-duration\r\n:777");
+    expect(await client.call("XINFO", "STREAM", "recorded")).toContain("iids-tracked\r\n:1");
+  });
+
   test.each([
     ["a snapshot", SOURCE_OPTIONS, true],
     ["the replication stream", SOURCE_OPTIONS, false],

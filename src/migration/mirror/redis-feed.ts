@@ -3,6 +3,7 @@
  * only in the counters of INFO, which tell the command but not its key. After a write command that the
  * feed does not know, or if a notification may be lost, the cut-over checks all keys.
  */
+import { DEFAULT_SETTINGS } from "../../data/stream/producers.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { SLOTS_EVERY_MS } from "../import/follow/source.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
@@ -48,6 +49,13 @@ const OF_DEFINITIONS = /^(function\b|_?ft\._?(create|alter|drop|alias))/;
 /** With a time in the past, Valkey reports these writes only as an expiry. */
 const MAY_EXPIRE = /^h?(p?expire(at)?|getex|setex)$/;
 const XINFO_GROUPS = wordsOf("XINFO", "GROUPS");
+const XINFO_STREAM = wordsOf("XINFO", "STREAM");
+/** The fields of XINFO STREAM that change without a notification, and what their absence means. */
+const PRODUCER_FIELDS = [
+  ["idmp-duration", DEFAULT_SETTINGS.durationSeconds],
+  ["idmp-maxsize", DEFAULT_SETTINGS.recordsMax],
+  ["iids-tracked", 0],
+] as const;
 const SECTIONS = ["commandstats", "stats", "replication", "persistence", "clients"];
 /** An operator may change the setting of notifications at any time. */
 const PROBE_EVERY_MS = 10_000;
@@ -135,14 +143,14 @@ export class RedisFeed implements Feed {
   }
 
   async *keysOfType(database: number, type: string, target: Store): AsyncGenerator<Words, void> {
+    const hasProducers = this.#primaries.some(({ info }) => /^cmdstat_x(cfgset|idmprecord):/m.test(info));
+    const commands = hasProducers ? [XINFO_GROUPS, XINFO_STREAM] : [XINFO_GROUPS];
     for await (const keys of this.#scan(database, type)) {
       const stores = type === "stream" && keys.length > 0 ? [this.#store, target] : [];
-      const [own, copied] = await Promise.all(
-        stores.map((store) => store.ask(database, keys, [XINFO_GROUPS])),
-      );
+      const [own, copied] = await Promise.all(stores.map((store) => store.ask(database, keys, commands)));
       const isSettled = (at: number): boolean => {
-        const positions = own && settledPositionsOf(own[at]![0]);
-        return positions !== undefined && positions === settledPositionsOf(copied![at]![0]);
+        const state = own && settledStateOf(own[at]!);
+        return state !== undefined && state === settledStateOf(copied![at]!);
       };
       yield keys.filter((_, at) => !isSettled(at));
     }
@@ -225,14 +233,19 @@ function expectPrimary({ link }: Channel, info: string): void {
 }
 
 /**
- * Describes the consumer groups of a stream by a reply to XINFO GROUPS. Returns `undefined` if an entry is
- * pending, because the reply does not show all changes of those.
+ * Describes the consumer groups and the producers of a stream by the replies to XINFO GROUPS and, if it was
+ * sent, XINFO STREAM. Returns `undefined` if an entry is pending, because they do not show all changes of
+ * those.
  */
-function settledPositionsOf(reply: unknown): string | undefined {
+function settledStateOf([reply, stream = []]: readonly unknown[]): string | undefined {
   if (!Array.isArray(reply)) return undefined;
   // Each group begins with the fields name, consumers, pending and last-delivered-id.
   const groups = reply.map((group) => plainOf(group, utf8).slice(0, 8));
-  return groups.every((fields) => fields[5] === "0") ? JSON.stringify(groups) : undefined;
+  const info = plainOf(stream, utf8);
+  const producers = PRODUCER_FIELDS.map(([name, absent]) =>
+    info.includes(name) ? info[info.indexOf(name) + 1] : `${absent}`,
+  );
+  return groups.every((fields) => fields[5] === "0") ? JSON.stringify([groups, producers]) : undefined;
 }
 
 function probeKeyOf({ env }: Job, { source }: RedisStore, primary: number): string {
