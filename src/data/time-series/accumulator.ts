@@ -88,6 +88,10 @@ export class Accumulator {
     return this.count === 0 ? undefined : { time: this.lastTime, value: this.last };
   }
 
+  copy(): Accumulator {
+    return Object.assign(new Accumulator(), this);
+  }
+
   add(sample: Sample): void {
     const { time, value } = sample;
     if (Number.isNaN(value)) {

@@ -96,7 +96,12 @@ function recompute(
 ): boolean {
   const start = bucketStart(rule, time);
   if (start === bucketStart(rule, lastTime)) {
-    Object.assign(rule, reopened(series, rule, start));
+    // The counts differ if samples have expired, or are older than the rule.
+    const taken = rule.earlier.count + rule.earlier.nans;
+    if (time === lastTime && taken > 0 && taken === series.count(start, time - 1n)) {
+      rule.bucket = rule.earlier;
+      advance(rule, { time, value: series.valueAt(time)! });
+    } else Object.assign(rule, reopened(series, rule, start));
     return true;
   }
   const destination = destinationOf(transaction, series, rule);
@@ -121,6 +126,10 @@ function reopened(series: Series, rule: Rule, start: bigint): Rule {
     rule.aggregator === "twa" ? series.neighbor(start - 1n, true) : undefined,
     start,
   );
-  for (const sample of series.samples(start, bucketEnd(rule, start) - 1n)) bucket.add(sample);
-  return { ...rule, start, bucket };
+  const result = { ...rule, start, bucket };
+  for (const sample of series.samples(start, bucketEnd(rule, start) - 1n)) {
+    if (sample.time === series.lastTime) result.earlier = bucket.copy();
+    bucket.add(sample);
+  }
+  return result;
 }

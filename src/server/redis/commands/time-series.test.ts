@@ -5,11 +5,13 @@ import { keyPerShard, split } from "../../../../test/support/server/groups.ts";
 import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { type CommandArgument, connect } from "../../../client/client.ts";
-import { AGGREGATORS } from "../../../data/time-series/accumulator.ts";
+import { Accumulator, AGGREGATORS } from "../../../data/time-series/accumulator.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import { Documents } from "../../../replica/search/documents.ts";
 
-const { node, port } = (await startMemoryNodes(1, { shards: 2, groups: 2, allowAnonymous: true }))[0]!;
+const { node, port } = (
+  await startMemoryNodes(1, { shards: 2, groups: 2, allowAnonymous: true })
+)[0]!;
 const client = await connect(`127.0.0.1:${port}`);
 const connection = await RespClient.connect(port);
 afterAll(async () => {
@@ -92,6 +94,8 @@ test.each([...AGGREGATORS])(
       if (kind === 0) await call("TS.DEL", near, earlier, earlier + random.below(25));
       else if (kind < 3) await call("TS.ADD", near, earlier, value);
       else last = await call<number>("TS.ADD", near, last + 1 + random.below(8), value);
+      while (kind >= 3 && random.below(3) === 0 && (name !== "twa" || (last + 7) % 10 > 7))
+        await call("TS.ADD", near, last, random.below(100));
       const options = ["-", "+", "ALIGN", 3, "AGGREGATION", name, 10];
       const expected = await rangeOf("TS.RANGE", near, ...options);
       expect(await rangeOf("TS.RANGE", far, "-", "+", "LATEST")).toEqual(expected);
@@ -99,6 +103,23 @@ test.each([...AGGREGATORS])(
     }
   },
 );
+
+test("replacing the last sample does not read the rest of its bucket", async () => {
+  await send(...withRule("a", "b", "sum 1000"));
+  await call("TS.MADD", ...Array.from({ length: 500 }, (_, at) => ["a", at, 1]).flat(), "a", 7, 2);
+  using adds = spyOn(Accumulator.prototype, "add");
+  await send("TS.INCRBY a 1e20 TIMESTAMP 499", "TS.ADD a 499 3", "TS.ADD a 500 1", "TS.ADD a 500 4");
+  expect(adds.mock.calls.length).toBeLessThan(100);
+  expect(await call<number[]>("TS.GET", "b", "LATEST")).toEqual([0, 507]);
+});
+
+test("replacing the last sample counts the retained ones, also those from before the rule", async () => {
+  await send("TS.ADD a 1 1 RETENTION 5", ...withRule("a", "b").slice(1), "TS.ADD a 2 2", "TS.ADD a 3 0");
+  await send("TS.INCRBY a 4 TIMESTAMP 3");
+  expect(await call<number[]>("TS.GET", "b", "LATEST")).toEqual([0, 7]);
+  await send("TS.ADD a 7 0", "TS.INCRBY a 8 TIMESTAMP 7");
+  expect(await call<number[]>("TS.GET", "b", "LATEST")).toEqual([0, 14]);
+});
 
 test("EMPTY fills the gaps in both directions, and COUNT ends a huge one", async () => {
   await send("TS.ADD a 0 10", "TS.ADD a 30 40", "TS.ADD a 9000000000000000 1");
