@@ -9,7 +9,7 @@ import { Accumulator, AGGREGATORS } from "../../../data/time-series/accumulator.
 import { seededRandom } from "../../../lib/prng.ts";
 import { Documents } from "../../../replica/search/documents.ts";
 
-const { node, port } = (
+const { node, port, handler } = (
   await startMemoryNodes(1, { shards: 2, groups: 2, allowAnonymous: true })
 )[0]!;
 const client = await connect(`127.0.0.1:${port}`);
@@ -222,6 +222,16 @@ test("TS.MRANGE reads many series after a split, with the open buckets of other 
   const reply = await other.call(..."TS.MRANGE - + LATEST FILTER x=1 GROUPBY x REDUCE sum".split(" "));
   await own.node.stop();
   expect(reply).toEndWith(":0\r\n+1700");
+});
+
+test("TS.MRANGE reads a long series in several requests, between which others are served", async () => {
+  await send("TS.CREATE {a}1 LABELS x 1", "TS.ADD {a}2 5 1 LABELS x 1", "TS.ADD {a}0 5 1 LABELS x 1");
+  for (let from = 0; from < 50_000; from += 5000)
+    await call("TS.MADD", ...Array.from({ length: 5000 }, (_, at) => ["{a}1", from + at, 1]).flat());
+  using requests = spyOn(handler, "execute");
+  const reply = await send("TS.MRANGE - + AGGREGATION sum 100000 FILTER x=1 GROUPBY x REDUCE sum");
+  expect(reply[0]).toEndWith(":0\r\n+50002");
+  expect(requests.mock.calls.filter(([{ kind }]) => kind === "query").length).toBeGreaterThan(3);
 });
 
 test("in MULTI, a query by labels sees the writes before it, and none may follow", async () => {

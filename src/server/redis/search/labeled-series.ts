@@ -74,27 +74,32 @@ export async function readSeries(
 
 /** Returns the replies of the first steps. */
 async function ask(context: CommandContext, all: readonly Arguments[]): Promise<readonly Uint8Array[]> {
-  const send = (steps: readonly Arguments[], isCoordinated: boolean): Promise<ClientResponse> => {
+  /** Without a cursor, the query goes to the coordinator, where no read pauses. */
+  const send = (steps: readonly Arguments[], cursor?: number): Promise<ClientResponse> => {
     const bytes = steps.reduce((sum, step) => sum + sizeOfStep(step), HEADER_BYTES);
     const query = localCall(
       steps[0]![1]!,
-      { database: undefined, scripts: [], steps, bytes },
+      { database: undefined, scripts: [], steps, cursor, bytes },
       2,
       "linearizable",
     );
-    return responseTo(context, isCoordinated ? coordinated(query) : query);
+    return responseTo(context, cursor === undefined ? coordinated(query) : query);
   };
   let bytes = 0;
   const steps = all.filter((step, at) => {
     bytes += sizeOfStep(step);
     return at === 0 || bytes <= REQUEST.bytesMax;
   });
-  let response = await send(steps, false);
-  // The group has split, or LATEST needs the source of a rule from another group.
-  if (response.kind === "error" && response.error === "CROSS_SHARD")
-    response = await send(steps.slice(0, 1), true);
-  if (response.kind !== "value") throw new CommandError(errorText(response));
-  const { replies, restMs = 0 } = decodeResult(response.value!);
-  if (replies.length === 0) await pause(context.server, restMs);
-  return replies;
+  for (let cursor = 0; ; ) {
+    let response = await send(cursor === 0 ? steps : steps.slice(0, 1), cursor);
+    // The group has split, or LATEST needs the source of a rule from another group.
+    if (response.kind === "error" && response.error === "CROSS_SHARD")
+      response = await send(steps.slice(0, 1));
+    if (response.kind !== "value") throw new CommandError(errorText(response));
+    const { replies, part, restMs = 0 } = decodeResult(response.value!);
+    if (replies.length === 0) await pause(context.server, restMs);
+    // A step writes its whole reply after its last pause, so the earlier parts are empty.
+    cursor = part?.cursor ?? 0;
+    if (cursor === 0) return replies;
+  }
 }
