@@ -262,3 +262,12 @@ test("sizes beyond the limits are refused", async () => {
     "at most 10000",
   );
 });
+
+test("filters work up to their limits, and are refused beyond them", async () => {
+  const list = (name: string, length: number) => `${name}=(${Array.from({ length }, (_, at) => at)})`;
+  const others = Array.from({ length: 999 }, (_, at) => `y${at}!=1`);
+  await send("TS.CREATE a LABELS x 9000");
+  expect(await find(list("x", 9001), ...others)).toEqual(["a"]);
+  for (const filters of [["x=1", "x=2", ...others], [list("x", 100_000)], [list("x".repeat(2000), 1000)]])
+    expect(await connection.call("TS.QUERYINDEX", ...filters)).toStartWith("-ERR TSDB: a query may have");
+});

@@ -37,6 +37,7 @@ interface Query {
 }
 
 const SHOWN_LABELS_MAX = 50;
+const FILTERS = { countMax: 1000, valuesMax: 10_000, nameBytesMax: 1024 * 1024 } as const;
 /** These end the names after SELECTED_LABELS. */
 const KEYWORDS = /^(WITHLABELS|AGGREGATION|LIMIT|GROUPBY|REDUCE|FILTER(_BY_VALUE|_BY_TS)?|COUNT)$/;
 const SELECTION = "[WITHLABELS | SELECTED_LABELS label ...] FILTER filter ...";
@@ -156,6 +157,14 @@ function parseFilters(words: readonly string[]): readonly LabelFilter[] {
     if (!value!.endsWith(")") || values.includes("")) refuse("failed parsing labels");
     return { name: name!, values, isNegated: not !== "" };
   });
+  // The query for the index repeats the name of a label for each of its values.
+  const names = filters.flatMap(({ name, values }) => values?.map(() => name) ?? name);
+  const { countMax, valuesMax, nameBytesMax } = FILTERS;
+  const nameBytes = names.reduce((sum, { length }) => sum + length, 0);
+  if (filters.length > countMax || names.length > valuesMax || nameBytes > nameBytesMax)
+    refuse(
+      `a query may have at most ${countMax} filters, ${valuesMax} values and ${nameBytesMax} bytes of names`,
+    );
   const hasMatcher = filters.some(({ values, isNegated }) => values !== undefined && !isNegated);
   return hasMatcher ? filters : refuse("please provide at least one matcher");
 }
