@@ -17,6 +17,8 @@ import { ErrorReply, type RedisLink } from "../../src/migration/import/redis/red
 import { withRules } from "../../src/migration/import/redis/series-rules.ts";
 import { Omissions } from "../../src/migration/omissions.ts";
 import { loadingCommands, unpack } from "../../src/migration/values.ts";
+import { encodePayload, resultOf } from "../../src/redis/rdb/dump-payload.ts";
+import { decodeHead, encodeHead } from "../../src/redis/rdb/time-series-head.ts";
 import type { RdbChunks } from "../../src/redis/rdb/value.ts";
 import { startNode } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
@@ -168,4 +170,20 @@ test("a payload without rules gets those of TS.INFO, or a warning", async () => 
   await complete("a", ["sourceKey", null, "rules", [[utf8("b"), 100, "SUM", 0]]]);
   await complete("b", new ErrorReply("NOPERM no permission"));
   expect(job.warnings).toEqual([expect.stringContaining("retention"), expect.stringContaining("TS.INFO")]);
+});
+
+/** Redis keeps the last timestamp of a destination when a late sample adds a later bucket to it. */
+test("a payload may name an earlier sample as its last", async () => {
+  await using node = await startNode();
+  const { client } = node;
+  await run(client, [
+    ["TS.ADD", "a", 0, 1],
+    ["TS.ADD", "a", 10, 2],
+  ]);
+  const payload = await client.commandBytes<Uint8Array>(["DUMP", "a"]);
+  const [header, ...chunks] = (unpack({ type: "payload", payload }) as RdbChunks).elements;
+  const data = encodeHead({ ...decodeHead(header!.data), last: { time: 0n, value: 1 } });
+  const elements = [{ ...header!, data }, ...chunks];
+  await run(client, [["RESTORE", "b", 0, resultOf(encodePayload({ type: "timeseries", elements }, 11))]]);
+  expect(await client.command<number[]>(["TS.GET", "b"])).toEqual([10, 2]);
 });

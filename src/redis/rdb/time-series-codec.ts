@@ -119,7 +119,8 @@ function* readChunks(
     read = chunk.iterator - HEADER_ITERATOR;
     yield chunk;
   }
-  if (read !== count || (count > 0 && previous !== last.time)) malformed(WRONG_COUNT);
+  // Redis keeps the last timestamp of a destination when a late sample adds a later bucket to it.
+  if (read !== count || (count > 0 && previous < last.time)) malformed(WRONG_COUNT);
   input.tagged(MODULE_TAG.end);
 }
 

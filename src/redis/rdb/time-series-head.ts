@@ -89,6 +89,9 @@ export function readHead(input: RdbInput, encoding: number): Head & { readonly h
   const rules = readList(input, RULES_MAX, () => readRule(input, encoding));
   if (policy === undefined || chunkBytes === 0 || chunkBytes >= 2 ** 32 || !areWithinLimits(labels))
     unsupportedParameters(NOUN);
+  // A write would otherwise open one key twice, or have to follow a chain of rules.
+  const keys = new Set([name, ...rules.map(({ destination }) => destination)]);
+  if (keys.size <= rules.length || (source !== undefined && rules.length > 0)) unsupportedParameters(NOUN);
   const hasPlainChunks = (options & OPTION.plain) !== 0;
   const isCompressed = !hasPlainChunks || (options & OPTION.compressed) !== 0;
   const settings = { retention, policy, ignoredTime, ignoredValue, chunkBytes, isCompressed };

@@ -6,7 +6,10 @@ import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { type CommandArgument, connect } from "../../../client/client.ts";
 import { Accumulator, AGGREGATORS } from "../../../data/time-series/accumulator.ts";
+import { newRule } from "../../../data/time-series/rule.ts";
+import { DEFAULT_SETTINGS } from "../../../data/time-series/series.ts";
 import { seededRandom } from "../../../lib/prng.ts";
+import { encodeHead } from "../../../redis/rdb/time-series-head.ts";
 import { Documents } from "../../../replica/search/documents.ts";
 
 const { node, port, handler } = (
@@ -232,6 +235,18 @@ test("TS.MRANGE reads a long series in several requests, between which others ar
   const reply = await send("TS.MRANGE - + AGGREGATION sum 100000 FILTER x=1 GROUPBY x REDUCE sum");
   expect(reply[0]).toEndWith(":0\r\n+50002");
   expect(requests.mock.calls.filter(([{ kind }]) => kind === "query").length).toBeGreaterThan(3);
+});
+
+test.each([
+  ["a", ["a"]],
+  [undefined, ["a"]],
+  ["b", ["b"]],
+  [undefined, ["b", "b"]],
+])("a series with the source %p and the destinations %p cannot be loaded", async (source, destinations) => {
+  const rules = destinations.map((name) => newRule(name, "sum", { duration: 10n, alignment: 0n }));
+  const empty = { settings: DEFAULT_SETTINGS, labels: [], last: { time: 0n, value: 0 }, count: 0 };
+  const head = encodeHead({ ...empty, name: "a", source, rules });
+  expect(await connection.call("LOADCHUNK", "a", "TSDB-TYPE", "1", head)).toStartWith("-ERR");
 });
 
 test("in MULTI, a query by labels sees the writes before it, and none may follow", async () => {
