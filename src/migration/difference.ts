@@ -8,7 +8,7 @@ import type { Clock } from "../env/env.ts";
 import { equalBytes, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import { xxh3, xxh64 } from "../lib/hash.ts";
 import { CHUNK_CODECS } from "../redis/rdb/chunk-codecs.ts";
-import type { RdbStreamState, RdbValue } from "../redis/rdb/value.ts";
+import { HEADER_ITERATOR, type RdbStreamState, type RdbValue } from "../redis/rdb/value.ts";
 import type { Collection, KeyItem, Value } from "./items.ts";
 import { RoundedSums } from "./rounded-sums.ts";
 import { unpack } from "./values.ts";
@@ -45,6 +45,8 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
   readonly expiring: (bigint | undefined)[];
   /** The members with the score -0, which Redis turns into 0 in some encodings. */
   negativeZeros: bigint;
+  /** The header of a time series. It has the compaction rules, which the DUMP of Redis lacks. */
+  seriesHeader: bigint;
   readonly rounded: RoundedSums;
 }
 
@@ -144,6 +146,7 @@ async function digestOf(
     value: 0n,
     expiring: [],
     negativeZeros: 0n,
+    seriesHeader: 0n,
     rounded: new RoundedSums(),
     "stream counters": 0n,
     "consumer groups": 0n,
@@ -210,8 +213,11 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
       [digest.bytes] = part.elements;
       return;
     default:
-      for (const chunk of part.elements)
+      for (const chunk of part.elements) {
+        if (part.type === "timeseries" && chunk.iterator === HEADER_ITERATOR)
+          digest.seriesHeader = xxh64(chunk.data);
         yield include(CHUNK_CODECS[part.type].digest(chunk, digest.rounded.add));
+      }
   }
 }
 

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import { restorePrefix } from "../../src/backup/prefix/restore-prefix.ts";
 import type { Client, CommandArgument } from "../../src/client/client.ts";
 import { AGGREGATORS } from "../../src/data/time-series/accumulator.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -20,6 +21,7 @@ import { loadingCommands, unpack } from "../../src/migration/values.ts";
 import { encodePayload, resultOf } from "../../src/redis/rdb/dump-payload.ts";
 import { decodeHead, encodeHead } from "../../src/redis/rdb/time-series-head.ts";
 import type { RdbChunks } from "../../src/redis/rdb/value.ts";
+import { TestStore, takeBackup } from "../support/backups.ts";
 import { startNode } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -186,4 +188,28 @@ test("a payload may name an earlier sample as its last", async () => {
   const elements = [{ ...header!, data }, ...chunks];
   await run(client, [["RESTORE", "b", 0, resultOf(encodePayload({ type: "timeseries", elements }, 11))]]);
   expect(await client.command<number[]>(["TS.GET", "b"])).toEqual([10, 2]);
+});
+
+const SERIES = [
+  ["TS.CREATE", "a"],
+  ["TS.CREATE", "b"],
+];
+const RULE = ["TS.CREATERULE", "a", "b", "AGGREGATION", "sum", 10];
+
+async function sourceOf(client: Client, key: string): Promise<unknown> {
+  return (await client.command<{ sourceKey: unknown }>(["TS.INFO", key])).sourceKey;
+}
+
+test("a restore of keys brings back a deleted rule, and leaves the others alone", async () => {
+  using store = new TestStore();
+  await using node = await startNode();
+  const { client } = node;
+  // These open buckets have only NaN, and that of the last rule has nothing.
+  await run(client, [...COMMANDS, ["TS.ADD", "raw", 5000, "nan"], ...SERIES, RULE]);
+  await takeBackup(client, store);
+  await run(client, [["TS.DELETERULE", "a", "b"]]);
+  const options = { keyspace: DEFAULT_KEYSPACE, prefix: utf8(""), untilMs: undefined, confirm: () => true };
+  const job = testJob();
+  expect(await restorePrefix(store, client, job, options)).toMatchObject({ replace: 2 });
+  expect([await sourceOf(client, "b"), job.warnings]).toEqual(["a", []]);
 });
