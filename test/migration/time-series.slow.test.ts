@@ -16,12 +16,14 @@ import { importItems } from "../../src/migration/import/import.ts";
 import { ImportTally } from "../../src/migration/import/import-tally.ts";
 import { ErrorReply, type RedisLink } from "../../src/migration/import/redis/redis-link.ts";
 import { withRules } from "../../src/migration/import/redis/series-rules.ts";
+import { mirrorImport, type Start } from "../../src/migration/mirror/mirror-import.ts";
 import { Omissions } from "../../src/migration/omissions.ts";
 import { loadingCommands, unpack } from "../../src/migration/values.ts";
 import { encodePayload, resultOf } from "../../src/redis/rdb/dump-payload.ts";
 import { decodeHead, encodeHead } from "../../src/redis/rdb/time-series-head.ts";
 import type { RdbChunks } from "../../src/redis/rdb/value.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
+import { eventually } from "../support/eventually.ts";
 import { startNode } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -212,4 +214,26 @@ test("a restore of keys brings back a deleted rule, and leaves the others alone"
   const job = testJob();
   expect(await restorePrefix(store, client, job, options)).toMatchObject({ replace: 2 });
   expect([await sourceOf(client, "b"), job.warnings]).toEqual(["a", []]);
+});
+
+test("a mirror finds a rule that was created while it was stopped, and follows RENAME", async () => {
+  await using from = await startNode();
+  await using copy = await startNode();
+  const mirror = (start: Start, caughtUp: (cutOver: () => void) => Promise<void>) => {
+    const job = testJob();
+    return mirrorImport(job, copy.client, start, {
+      ...serverAt(`redis://${from.address}`),
+      mayEmpty: async () => false,
+      caughtUp: () => caughtUp(() => job.stop.abort(new Error("interrupted", { cause: "SIGINT" }))),
+    });
+  };
+  await run(from.client, [["CONFIG", "SET", "notify-keyspace-events", "EA"], ...SERIES]);
+  await expect(mirror("empty", () => Promise.reject(new Error("stopped")))).rejects.toThrow("stopped");
+  await run(from.client, [RULE]);
+  await mirror("continue", async (cutOver) => {
+    expect(await sourceOf(copy.client, "b")).toBe("a");
+    await run(from.client, [["RENAME", "a", "c"]]);
+    await eventually("the rule has followed", async () => (await sourceOf(copy.client, "b")) === "c");
+    cutOver();
+  });
 });

@@ -132,7 +132,17 @@ export class Copier {
         this.#job.omissions.hold(id, "altered", { keyspace: keyspaceOf(database), key }, UNREAD_RECORDS);
       else this.#job.omissions.withdraw(id);
     }
-    if (batch[0]!.checksFirst) copies = (await this.#finishEqual(copies, read)).map(([copy]) => copy);
+    if (batch[0]!.checksFirst) {
+      // No comparison covers the rules of a time series, so it is copied anyway, unless Redis would refuse
+      // it.
+      const isFromRedis = this.#sides.source.complete !== undefined;
+      const { series = [], others = [] } = Object.groupBy(copies, ({ found }) =>
+        !(found instanceof Refusal) && found?.isSeries && (isFromRedis || found.bytes <= RESTORED_BYTES_MAX)
+          ? "series"
+          : "others",
+      );
+      copies = [...series, ...(await this.#finishEqual(others, read)).map(([copy]) => copy)];
+    }
     const errors = await this.#write(database, copies);
     const written: Copy[] = [];
     for (const [at, copy] of copies.entries()) {

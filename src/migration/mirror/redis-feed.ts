@@ -189,7 +189,9 @@ export class RedisFeed implements Feed {
     const others: string[] = [];
     for (const [command, calls] of callCountsOf(info)) {
       if (calls === (earlier.get(command) ?? 0) || calls === 0) continue;
-      const type = UNREPORTED.find(([commands]) => commands.test(command))?.[1];
+      // A new name also changes the other key of a compaction rule.
+      const isRelinking = this.#store.hasReadRules && command.startsWith("rename");
+      const type = isRelinking ? "TSDB-TYPE" : UNREPORTED.find(([commands]) => commands.test(command))?.[1];
       if (this.#job.exclusions?.hasType(type)) continue;
       if (type !== undefined) this.#backlog.scans.set(type, `${name} has run ${command.toUpperCase()}`);
       if (type !== undefined || MAY_EXPIRE.test(command)) this.#backlog.wrote(() => command.toUpperCase());

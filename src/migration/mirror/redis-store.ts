@@ -39,6 +39,7 @@ export class RedisStore implements Store {
   readonly channels: readonly Channel[];
   /** Only for a source: TS.INFO makes Redis delete the rules whose partners have not arrived yet. */
   readsRules = false;
+  hasReadRules = false;
   readonly #job: Job;
   /** Large payloads have their own connections, so that small ones do not wait behind them. */
   readonly #largeChannels: readonly Channel[];
@@ -177,6 +178,7 @@ export class RedisStore implements Store {
     return call("TS.INFO", key).then((info) => {
       const subject = { keyspace: keyspaceOf(database), key };
       const open = withRules(this.#job, subject, [link, info], found.open as () => RdbChunks);
+      this.hasReadRules ||= open !== undefined;
       return open === undefined ? found : { ...found, payload: undefined, open };
     });
   }
