@@ -360,7 +360,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
   test("carries flushes, functions, and commands beyond the limits of a transaction", async () => {
     await using redis = await start();
     await using follow = await following(redis.url);
-    const large = "x".repeat(5 * 1024 * 1024);
+    const large = "x".repeat(6 * 1024 * 1024);
     await run(redis.client, [
       ...[
         ["MSET", "a", "1", "b", "2"],
