@@ -9,7 +9,7 @@ import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const WAIT_MS = 60_000;
-const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
+const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2, flags: ["--step-mib", "17"] });
 /** Redis 8 also has deadlines for fields. */
 const program = furtherPeers().find(({ name }) => name.startsWith("Redis 8")) ?? usualPeer;
 /** In different groups. */
@@ -20,9 +20,9 @@ async function ask(...words: Word[]): Promise<string> {
   return await client.call(...words);
 }
 
-/** Runs `call` for each `i` and its `text`, which have 13 MiB together. The limit is 12 MiB. */
+/** Runs `call` for each `i` and its `text`, which have 18 MiB together. The limit is 17 MiB. */
 function filling(call: string): Word[] {
-  const script = `for i = 1, 3400 do local text = i .. string.rep('x', 4000); redis.call(${call}) end`;
+  const script = `for i = 1, 4700 do local text = i .. string.rep('x', 4000); redis.call(${call}) end`;
   return ["EVAL", script, "1", here];
 }
 
@@ -78,7 +78,7 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
   test("is renamed although its large elements are neighbors, it has expired in the copy, and the import is killed", async () => {
     await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
     const fill = `
-      for i = 1, 14 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000000)) end
+      for i = 1, 19 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000000)) end
       for i = 1, 5000 do redis.call('RPUSH', KEYS[1], i) end`;
     await run(redis.client, [["EVAL", fill, "1", here]]);
     await using first = new FollowProcess(cluster(), redis.url);

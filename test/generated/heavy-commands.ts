@@ -42,7 +42,7 @@ const LARGEST = "a".repeat(8 * MIB);
 const NO_VALUE = /^(?![78]$)([A-Z]+|-?[\d.]+)$/;
 /** A command refuses it in place of a keyword or number. Quadratic work shows at the smaller size too. */
 const LONG_WORD = IS_NIGHTLY ? LARGEST : LARGEST.slice(0, MIB / 2);
-/** A sorted set stores each member twice, and a command across groups may write 12 MiB. */
+/** A sorted set stores each member twice, and both copies count toward the size of a step. */
 const LARGEST_MEMBER = LARGEST.slice(0, 5 * MIB);
 
 /**
