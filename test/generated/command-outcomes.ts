@@ -100,8 +100,7 @@ export async function execute(
 export function comparable(sample: CommandSample, reply: string): string {
   if (/^-ERR(?!.*unexpected)/.test(reply) && (REFUSAL.test(reply) || sample.error?.test(reply)))
     return "refused";
-  // Each server has its own revisions.
-  if (sample.command.name === "scandump") return reply.replace(/(\*3\r\n:\d+\r\n.*\r\n:)\d+/s, "$1");
+  if (sample.command.name === "scandump") return withoutRevision(reply, sample);
   if (INEXACT.test(sample.text)) return reply.replace(/^([:$])\d.*/s, "$1");
   return sample.type === "stream" ? withoutClock(reply) : reply.replace(/ script: .*/, "");
 }
@@ -113,4 +112,9 @@ export async function contentsAndExpiry(connection: RespClient, keys: readonly s
     ...(await contentsOf(connection, keys)),
     ...times.map((time) => (/^:\d/.test(time) && Number(time.slice(1)) < EXPIRES_AT_MS ? "relative" : time)),
   ];
+}
+
+/** Hides the revision in a reply of SCANDUMP, which differs between servers and between writes. */
+export function withoutRevision(reply: string, { command }: CommandSample): string {
+  return command.name === "scandump" ? reply.replace(/(\*3\r\n:\d+\r\n.*\r\n:)\d+/s, "$1") : reply;
 }

@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
+import { withoutRevision } from "./command-outcomes.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import { COLLECTION_TYPES, contentsOf, createKey, type KeyType, readKey, withoutClock } from "./key-types.ts";
@@ -84,9 +85,10 @@ describe.each(PATHS)("%s", (path, wrap) => {
             ["DEL", key, "other"],
           ]);
           const name = `$${key.length}\r\n${key.toString("latin1")}`;
-          // The contents never name the key, but may have an empty name of a consumer.
+          // Of the contents, only the rules of a series name the key. A consumer may have an empty name.
+          const mayName = (i: number) => i < commands.length || sample.type === "timeseries";
           return replies.map((reply, i) =>
-            withoutClock(i < commands.length ? reply.split(name).join("the key") : reply),
+            withoutRevision(withoutClock(mayName(i) ? reply.split(name).join("the key") : reply), sample),
           );
         };
         const expected = await run(Buffer.from("ordinary"));
