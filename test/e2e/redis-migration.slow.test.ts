@@ -39,7 +39,7 @@ test("a damaged file writes nothing, and an intact one writes all that Flotilla 
 
   const { code, output } = await cli(cluster().addresses(), "--json", "import", SAVED);
   expect(code).toBe(1);
-  expect(JSON.parse(output)).toMatchObject({ written: 44, skipped: 6, libraries: { written: 1 } });
+  expect(JSON.parse(output)).toMatchObject({ written: 45, skipped: 5, libraries: { written: 1 } });
   expect(output).toContain("database 20 with 2 keys");
   expect(await client.call("EXISTS", "expiring:large", "expiring:packed")).toBe(":2");
   expect(await client.call("PEXPIRETIME", "list:large")).toBe(`:${DEADLINE_MS}`);
