@@ -366,7 +366,7 @@ test.each<[string, string | Uint8Array, string]>([
     '{"format":"flotilla-export","version":1}\n{"key":"a","value":""}\n',
     "line 2: the export is incomplete",
   ],
-  ["jsonl", '{"format":"flotilla-export","version":5}\n', "another version"],
+  ["jsonl", '{"format":"flotilla-export","version":99}\n', "another version"],
   ["jsonl", '{"format":"flotilla-export","version":"1"}\n', "its version as text"],
   [
     "jsonl",
