@@ -432,8 +432,8 @@ test.each([
     void worker.call("BLPOP", "b", "0").then((reply) => {
       popped = reply;
     });
-    // The jumps of the clock are stalls, which postpone each attempt. So the number of rounds varies.
-    for (let round = 0; round < 200 && attempts < 5 && popped === undefined; round++)
+    // The jumps of the clock are stalls, which postpone each attempt in real time. So rounds have no bound.
+    while (attempts < 5 && popped === undefined)
       await producer.pipeline(parse(`${other}; RPUSH b job; ${other}; RPUSH b job`));
     expect(popped).toBe(`*2\r\n${bulk("b")}\r\n${bulk("job")}`);
   },
