@@ -131,7 +131,7 @@ const BYTES_PER_US = 512;
 export class BufferedConnection implements ServerConnection, Flushable, Writer, Holder {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
-  /** When the first request must have arrived, on the monotonic clock. */
+  /** When the first request must have arrived, on the monotonic clock. A pause of the socket lifts it. */
   firstRequestDeadlineMs: number | undefined;
   /**
    * Whether the client has closed its sending side, or the connection is gone. After closing only its sending
@@ -369,7 +369,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
     const progressBytes = this.#isPaused ? 0 : isSkipping ? this.receivedBytes : this.#unfinishedBytes;
     const reason =
-      this.firstRequestDeadlineMs !== undefined && nowMs > this.firstRequestDeadlineMs
+      this.#needsBytes && nowMs > (this.firstRequestDeadlineMs ?? Number.POSITIVE_INFINITY)
         ? "no complete request came in time"
         : (this.#backpressure.verdict() ?? this.#unfinished.verdict(nowMs, progressBytes));
     if (reason !== undefined) this.disconnect(reason);
@@ -544,7 +544,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
         if (!isHandled) break;
         time.charge(REQUEST_US);
       }
-      if (handled > 0 || this.#unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
+      if (handled > 0 || protocol.input.bufferedBytes === 0) this.firstRequestDeadlineMs = undefined;
       // Input that still waits for its turn may begin with the client's credentials.
       if (handled > 0 || !this.#hasMore) protocol.checkInput();
       // A bulk load that waits at the gate all by itself is no overload, and still runs.
@@ -587,8 +587,10 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
     this.resumedMs = pause ? Number.POSITIVE_INFINITY : this.#env.clock.nowMs();
-    if (pause) this.#connection.pause();
-    else {
+    if (pause) {
+      this.firstRequestDeadlineMs = undefined;
+      this.#connection.pause();
+    } else {
       this.#heardMs = this.#flushQueue.departures.at(this.resumedMs);
       this.#connection.resume();
     }
@@ -608,9 +610,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
       return !((this.#backpressure.isStalled || isWaiting) && this.#mayReadAhead());
     // A connection with a blocking command must notice its client's disconnect, so it cannot wait in line.
     if (!this.#needsBytes || bufferedBytes === 0 || isWaiting) return false;
-    if (this.#buffers.mayReceive(bufferedBytes, input.announcedBytes)) return false;
-    this.firstRequestDeadlineMs = undefined;
-    return true;
+    return !this.#buffers.mayReceive(bufferedBytes, input.announcedBytes);
   }
 
   #mayReadAhead(): boolean {

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { BinaryClient } from "../../test/support/server/binary-client.ts";
@@ -9,6 +9,7 @@ import { waitFor } from "../../test/support/server/wait-for.ts";
 import { bunTransport } from "../env/bun-transport.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { TimeBudget } from "../time/time-budget.ts";
 
 const start = serverPerTest();
 
@@ -84,6 +85,32 @@ test("an incomplete preamble or first command has a deadline, but a silent conne
     client.write(client === silent ? "NG\r\n" : "PING\r\n");
     expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
   }
+});
+
+test("a first command that has waited for its turn keeps its deadline, unless it is complete", async () => {
+  const clock = pushableClock();
+  const { port, server, log } = await start({ handshakeMsMax: 1_000 }, { clock });
+  const turns: (() => void)[] = [];
+  const hasTime = spyOn(TimeBudget.prototype, "hasTime").mockReturnValue(false);
+  const defer = spyOn(TimeBudget.prototype, "defer").mockImplementation((_, task) => {
+    turns.push(() => task(0));
+  });
+  const [half, whole] = [await RawClient.connect(port), await RawClient.connect(port)];
+  try {
+    half.write("*2\r\n$3");
+    whole.write("PING\r\n");
+    await waitFor(() => turns.length === 2);
+    clock.push(2_000);
+    server.sweep();
+  } finally {
+    hasTime.mockRestore();
+    defer.mockRestore();
+  }
+  for (const turn of turns) turn();
+  expect(await whole.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  server.sweep();
+  expect(log.lines.filter((line) => line.includes("no complete request came in time"))).toHaveLength(1);
+  await half.end();
 });
 
 test("at the limit of connections, the oldest silent one makes room for a new one", async () => {
