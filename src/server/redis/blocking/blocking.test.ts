@@ -5,8 +5,8 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { stallFreeClock } from "../../../../test/support/server/stall-free-clock.ts";
 import type { Clock } from "../../../env/env.ts";
-import { systemClock } from "../../../env/system-clock.ts";
 import { BlockedCommand } from "./blocked-command.ts";
 
 let nodes: MemoryNode[] = [];
@@ -74,7 +74,7 @@ function stretchTimers(clock: Clock, ...durationsMs: number[]): void {
 }
 
 describe.each([1, 3])("on %i nodes", (count) => {
-  const start = async (clock = systemClock()) => {
+  const start = async (clock = stallFreeClock()) => {
     nodes = await startMemoryNodes(count, { shards: 64, groups: 1, clock, server: { stopMsMax: 200 } });
     return connect(0);
   };
@@ -100,7 +100,7 @@ describe.each([1, 3])("on %i nodes", (count) => {
       "s 1-0 f v; s 2-0 f v; s 3-0 f v",
     ],
   ])("the clients in %s are served within the pipeline %s", async (wait, pipeline, replies, served) => {
-    const clock = systemClock();
+    const clock = stallFreeClock();
     const redis = await start(clock);
     await redis("XGROUP CREATE s g 0 MKSTREAM");
     (await block(1, wait)).client.raw.close();
@@ -139,7 +139,7 @@ describe.each([1, 3])("on %i nodes", (count) => {
   });
 
   test.each(["99 $ $", "$ 99 $"])("of readers at the ids %s, a pipeline serves all at $", async (ids) => {
-    const clock = systemClock();
+    const clock = stallFreeClock();
     const redis = await start(clock);
     const replies = [];
     for (const id of ids.split(" ")) {
@@ -167,7 +167,7 @@ describe.each([1, 3])("on %i nodes", (count) => {
   });
 
   test("a pipeline serves the client of each of its queues, also when it is repeated", async () => {
-    const clock = systemClock();
+    const clock = stallFreeClock();
     const redis = await start(clock);
     stretchTimers(clock, 100, 250);
     const keys = [..."abcde"];
@@ -180,7 +180,7 @@ describe.each([1, 3])("on %i nodes", (count) => {
   });
 
   test("waiters are served in the order of their arrival", async () => {
-    const clock = systemClock();
+    const clock = stallFreeClock();
     const redis = await start(clock);
     const waiters = [];
     for (let i = 0; i < 6; i++) waiters.push(await block(i, "BLPOP other q 0"));
@@ -263,7 +263,7 @@ test.each([
   ["one client has lost its turn", 1, 250],
   ["its own time limit", 3, 100],
 ])("a pipeline waits for clients that never return only until %s", async (_, count, stoppedMs) => {
-  const clock = systemClock();
+  const clock = stallFreeClock();
   nodes = await startMemoryNodes(1, { clock, server: { stopMsMax: 200 } });
   const redis = await connect(0);
   for (let i = 0; i < count; i++) await block(0, "BLPOP q 0");
@@ -274,7 +274,7 @@ test.each([
 });
 
 test("steps that leave the new elements in place share a request, although a client waits", async () => {
-  const clock = systemClock();
+  const clock = stallFreeClock();
   nodes = await startMemoryNodes(1, { clock, server: { stopMsMax: 200 } });
   const redis = await connect(0);
   const { reply } = await block(0, "BLPOP q 0");
