@@ -11,7 +11,7 @@ export const LARGE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
  * answer. A step can store a value of the largest size and also publish or return it.
  */
 export const STEP_BYTES_MAX = 17 * 1024 * 1024;
-/** The most bytes that a transaction, or a step across groups, may change and answer. */
+/** The most bytes that a `transaction` may change and answer. */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
 /** Longest frame of a request that is no write, as its length field counts it. A batch must fit into one. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /**
  * The limits on a step within one group. They follow the memory of the cluster's
- * smallest member (`docs/internals/decisions/large-steps.md`). They decide only what is admitted: decoders
- * and replicas accept the fixed maximums of `limits.ts`.
+ * smallest member (`docs/internals/decisions/time-and-memory.md#large-steps`). They decide only what is
+ * admitted: decoders and replicas accept the fixed maximums of `limits.ts`.
  */
 
 import {

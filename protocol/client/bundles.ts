@@ -1,7 +1,7 @@
 /**
  * A bundle holds the steps of many connections of one node, divided into one piece for each group. The groups
- * run the pieces, and the coordinator only orders and commits them (`docs/internals/decisions/bundles.md`).
- * `README.md` describes the bytes.
+ * run the pieces, and the coordinator only orders and commits them
+ * (`docs/internals/decisions/transactions.md#bundles`). `README.md` describes the bytes.
  */
 import { SHARDS_MAX } from "../limits.ts";
 import { ITEMS_MAX } from "../log/batch-commands.ts";

@@ -1,4 +1,6 @@
-/** The messages of the change feed. `docs/internals/decisions/change-feed.md` explains the design. */
+/**
+ * The messages of the change feed. `docs/internals/decisions/writes.md#the-change-feed` explains the design.
+ */
 
 import type { ShardId } from "../ids.ts";
 import type { KeyType } from "../key-types.ts";

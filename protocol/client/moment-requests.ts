@@ -1,6 +1,7 @@
 /**
  * The requests about a _moment_: the snapshots of all Raft groups at one point in time, which exports and
- * backups read. They need feature level 10. `docs/internals/decisions/moments.md` explains the steps.
+ * backups read. They need feature level 10. `docs/internals/decisions/moving-data.md#moments` explains the
+ * steps.
  */
 
 import { logIndex, shardId } from "../ids.ts";

@@ -1,6 +1,6 @@
 /**
  * The mark of a forwarded read names the group and the term of the sender's replica. The leader counts it
- * like the sender's reply to a heartbeat (`docs/internals/decisions/read-confirmations.md`).
+ * like the sender's reply to a heartbeat (`docs/internals/decisions/reads.md#read-confirmations`).
  *
  * The mark to send and the mark that was received are separate fields, so that a relay cannot pass a mark on.
  */

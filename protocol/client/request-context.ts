@@ -56,7 +56,7 @@ export interface Caller {
 
 /**
  * The state that the requests of one read share, such as the pages of a SCAN, so that a leader confirms only
- * the first (`docs/internals/decisions/read-confirmations.md`).
+ * the first (`docs/internals/decisions/reads.md#read-confirmations`).
  */
 export interface ReadSeries {
   /** The group whose leader on this node has confirmed the series, if any, and that leader's term. */

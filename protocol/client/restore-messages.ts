@@ -1,6 +1,6 @@
 /**
- * The requests with which `flotilla restore` fills an empty cluster. `docs/internals/decisions/restore.md`
- * explains their order.
+ * The requests with which `flotilla restore` fills an empty cluster.
+ * `docs/internals/decisions/moving-data.md#restore` explains their order.
  */
 
 import { errorResponse } from "../errors.ts";

@@ -1,7 +1,7 @@
 /**
  * The log commands of transactions across groups. The coordinator runs such transactions in batches
- * (`docs/internals/decisions/transactions-across-groups.md`). `docs/internals/formats/raft-log.md` describes
- * the bytes.
+ * (`docs/internals/decisions/transactions.md#the-coordinator`). `docs/internals/formats/raft-log.md`
+ * describes the bytes.
  */
 
 import { xxh32Of } from "../../src/lib/hash.ts";

@@ -1,7 +1,7 @@
 /**
- * The frames with which a leader confirms reads (`docs/internals/decisions/read-confirmations.md`). A probe
- * lists groups, and its reply lists the receiver's term in each of them. Both have the probe's number as
- * their request id.
+ * The frames with which a leader confirms reads (`docs/internals/decisions/reads.md#read-confirmations`). A
+ * probe lists groups, and its reply lists the receiver's term in each of them. Both have the probe's number
+ * as their request id.
  */
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { beginFrame, endFrame, type Frame } from "../frame.ts";

@@ -12,7 +12,7 @@ type Explanation = readonly [meaning: string, remedy: string];
 
 const NOTHING = "Nothing.";
 const REPLACE = "[replace the node](../operations.md#replace-a-node)";
-const DAMAGED_FILES = "../operations.md#repair-damaged-files";
+const DAMAGED_FILES = "../damage.md#repair-damaged-files";
 
 export function exitCodesPage(): string {
   return blocks(

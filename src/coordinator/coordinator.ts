@@ -1,7 +1,7 @@
 /**
  * The coordinator runs the atomic requests whose keys belong to several Raft groups. It is the leader of the
  * group of shard 0, and uses two-phase locking with the locks in the logs of the groups.
- * `docs/internals/decisions/transactions-across-groups.md` has the reasons.
+ * `docs/internals/decisions/transactions.md#the-coordinator` has the reasons.
  *
  * For example, a client sends `RENAME a b`, where `a` is in one group and `b` in another:
  *

@@ -1,7 +1,7 @@
 /**
  * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and these
  * timestamps never decrease. So the applied entries alone decide what has expired, and an expired key never
- * returns (`docs/internals/decisions/time-to-live.md`).
+ * returns (`docs/internals/decisions/writes.md#keys-expire-by-log-time`).
  *
  * Clients use wall-clock time. Log time can be ahead of the wall clock, for example after the clock was set
  * back. It then advances at half speed until the wall clock catches up. These functions convert between the

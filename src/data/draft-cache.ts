@@ -16,7 +16,7 @@ const SPARE_BUFFERS_PER_SIZE = 32;
 
 /**
  * The pages of the drafts of all groups on a node, within one limit on their memory
- * (`docs/internals/decisions/page-caches.md`). A draft is a collection that a leader keeps decoded between
+ * (`docs/internals/decisions/storage.md#drafts`). A draft is a collection that a leader keeps decoded between
  * commands. It lasts as long as its root is in this cache.
  *
  * Eviction uses the clock algorithm: a hand goes around the pages, and evicts the first one that was not used

@@ -1,7 +1,7 @@
 /**
  * In a keyspace with redelivery, a blocking pop stores a copy of what it has taken: a receipt. The client's
  * node settles the receipt once it knows whether the reply has reached the client's socket.
- * `docs/internals/decisions/redelivery.md` describes the protocol.
+ * `docs/internals/decisions/data-types.md#redelivery` describes the protocol.
  *
  * For example, `BRPOP jobs 0` with the receipt id `a7` takes `x`. The pop stores the row `a7:0`, which holds
  * `jobs`, `right` and `x`. If the reply is delivered, the row is deleted. Otherwise the leader calls

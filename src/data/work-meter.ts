@@ -9,7 +9,7 @@
  * After a fraction of a millisecond of charged work, the meter reads the clock. It charges the node's
  * `TimeBudget`, which sends the Raft heartbeats that are due, and aborts the transaction if that has used too
  * much CPU time. The charged amounts only decide how often the clock is read.
- * `docs/internals/decisions/work-limits.md` has the reasons.
+ * `docs/internals/decisions/time-and-memory.md#work-limits` has the reasons.
  */
 import { countGarbage } from "../lib/garbage.ts";
 import { LimitExceeded, TransactionAborted } from "./errors.ts";

@@ -1,7 +1,7 @@
 /**
  * Time without the stalls of this process. While a process is stalled, the messages of other nodes wait
  * unread in the operating system. A node that counted this time would take healthy nodes for dead as soon as
- * it resumes. See `docs/internals/decisions/stalls.md`.
+ * it resumes. See `docs/internals/decisions/time-and-memory.md#stalls`.
  */
 
 /** A clock that stands still while its regular ticks are overdue. */

@@ -1,7 +1,8 @@
 /**
- * The one account for all memory that clients can make a node use (`docs/internals/decisions/memory.md`).
- * Each connection has a `Holding` on it. For example, a client announces a value of 8 MB. Its connection
- * requests that much, and stops reading until the request is granted.
+ * The one account for all memory that clients can make a node use
+ * (`docs/internals/decisions/time-and-memory.md#the-memory-account`). Each connection has a `Holding` on it.
+ * For example, a client announces a value of 8 MB. Its connection requests that much, and stops reading until
+ * the request is granted.
  *
  * Charges never fail, because they record memory that is already in use. The account bounds the total in
  * four ways:

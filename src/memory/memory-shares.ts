@@ -1,6 +1,6 @@
 /**
- * The table that divides a node's memory (`docs/internals/decisions/memory.md`). Each cache and buffer has a
- * share, and the account of the clients gets what is left.
+ * The table that divides a node's memory (`docs/internals/decisions/time-and-memory.md#the-memory-account`).
+ * Each cache and buffer has a share, and the account of the clients gets what is left.
  */
 
 const MIB = 1024 * 1024;

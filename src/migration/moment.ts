@@ -1,6 +1,6 @@
 /**
  * The client's side of a _moment_: the snapshots of all Raft groups at one point in time, which exports and
- * backups read. `docs/internals/decisions/moments.md` explains how the nodes fix it.
+ * backups read. `docs/internals/decisions/moving-data.md#moments` explains how the nodes fix it.
  */
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";

@@ -1,8 +1,8 @@
 /**
  * Bounds the bytes of the writes that the clients of a node have in flight
- * (`docs/internals/decisions/large-data.md`). At the bound, a connection whose next request is a write waits,
- * and the node stops reading from it. The timeout of that write has not begun yet, so load beyond what the
- * disks can take is slowed down and not refused.
+ * (`docs/internals/decisions/storage.md#large-data`). At the bound, a connection whose next request is a
+ * write waits, and the node stops reading from it. The timeout of that write has not begun yet, so load
+ * beyond what the disks can take is slowed down and not refused.
  */
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";

@@ -18,7 +18,8 @@
  * - Members change by joint consensus, and join as learners (`configuration.ts`; thesis §4.2.1, §4.3).
  * - Reads are linearizable by ReadIndex, or under a lease where leases are on (`reads.ts`, `lease.ts`; thesis
  *   §6.4).
- * - An idle group quiesces: its leader stops sending heartbeats (`docs/internals/decisions/idle-groups.md`).
+ * - An idle group quiesces: its leader stops sending heartbeats
+ *   (`docs/internals/decisions/raft.md#idle-groups`).
  *
  * What it does not do:
  *

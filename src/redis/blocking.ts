@@ -1,4 +1,7 @@
-/** How a command waits for a key. `docs/internals/decisions/blocking-commands.md` describes the protocol. */
+/**
+ * How a command waits for a key. `docs/internals/decisions/data-types.md#blocking-commands` describes the
+ * protocol.
+ */
 import { type CollectionType, typeOf } from "../data/collection-header.ts";
 import { wrongType } from "../data/errors.ts";
 import { openList } from "../data/list.ts";

@@ -1,5 +1,5 @@
 /**
- * A replica that has lost its data, but not its log (`docs/internals/decisions/damaged-tables.md`).
+ * A replica that has lost its data, but not its log (`docs/internals/decisions/repair.md#damaged-tables`).
  *
  * It votes and acknowledges entries as before. It goes through its committed entries too, but skips their
  * commands, so it follows splits and changes of members. For example:

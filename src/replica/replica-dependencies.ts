@@ -73,7 +73,7 @@ export interface ReplicaDependencies {
   readonly damage?: DamagePolicy | undefined;
 }
 
-/** What replicas need to know about damaged disks (`docs/internals/decisions/damaged-tables.md`). */
+/** What replicas need to know about damaged disks (`docs/internals/decisions/repair.md#damaged-tables`). */
 export interface DamagePolicy {
   /** Whether the tables of a node, which may be this one, are known to be damaged or incomplete. */
   readonly isDamaged: (node: NodeId) => boolean;

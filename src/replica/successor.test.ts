@@ -9,7 +9,7 @@ const ALL_MOTIVES = Object.keys(MOTIVES) as Motive[];
 const ALL_REASONS = [undefined, ...DECLINE_REASONS];
 const RELUCTANT = ["pausing", "buildingIndexes"] as const;
 
-/** The reasons that each motive tolerates in a successor, as `decisions/successors.md` states them. */
+/** The reasons that each motive tolerates in a successor, as `decisions/raft.md` states them. */
 const TOLERATED: Record<Motive, readonly DeclineReason[]> = {
   balance: [],
   removal: RELUCTANT,

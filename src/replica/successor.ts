@@ -1,6 +1,7 @@
 /**
- * Chooses the voter to which a leader transfers its leadership (`docs/internals/decisions/successors.md`).
- * Every transfer that a node decides on by itself passes this pure function.
+ * Chooses the voter to which a leader transfers its leadership
+ * (`docs/internals/decisions/raft.md#successors`). Every transfer that a node decides on by itself passes
+ * this pure function.
  *
  * A node is _willing_ to lead, _reluctant_ or _unable_, for one of `DECLINE_REASONS`. A leader has a _motive_
  * to transfer, which determines the worst reason that it accepts in a successor. For example, a leader with a

@@ -1,6 +1,6 @@
 /**
  * Slows the writes of a node down to the rate at which its engine flushes and compacts
- * (`docs/internals/decisions/large-data.md`).
+ * (`docs/internals/decisions/storage.md#large-data`).
  *
  * Replicas bypass the engine's write-ahead log, and with it the engine's own throttle. So the node pauses
  * writes after each turn. The pause grows with the bytes written and with the engine's backlog.

@@ -16,7 +16,10 @@ export interface ClusterSettings {
   readonly virtualNodes: number;
 }
 
-/** Enough for dozens of nodes to lead some; `docs/internals/decisions/number-of-shards.md` has the costs. */
+/**
+ * Enough for dozens of nodes to lead some; `docs/internals/decisions/membership.md#number-of-shards` has the
+ * costs.
+ */
 export const DEFAULT_SHARDS = 64;
 export const DEFAULT_REPLICAS = 3;
 export const DEFAULT_VIRTUAL_NODES = 150;

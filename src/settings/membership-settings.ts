@@ -103,7 +103,7 @@ export const MEMBERSHIP_SETTINGS = {
     details:
       "The cluster spreads the replicas of a shard over different values of `host` first, and then over different values of `zone`. " +
       "Without the label `host`, the host in the node's address is used. A node with `weight=2` gets twice the usual share of the data. " +
-      "The nodes with the highest `leader-priority` [lead the Raft groups](../deployment.md#choose-where-leaders-run); the default is 0. " +
+      "The nodes with the highest `leader-priority` [lead the Raft groups](../networks.md#choose-where-leaders-run); the default is 0. " +
       '`--label ""` removes the labels that the node remembers.',
     cost: "After a change, the cluster may move replicas between nodes.",
     rollingRestart: MAY_DIFFER,

@@ -1,7 +1,7 @@
 /**
  * The timings of a node. Users set some of `TIMING_SETTINGS`, and `completeTimings` chooses the others to
- * fit. `timingsOf` then derives what the parts of a node need. `docs/internals/decisions/stalls.md` explains
- * the defaults.
+ * fit. `timingsOf` then derives what the parts of a node need.
+ * `docs/internals/decisions/time-and-memory.md#stalls` explains the defaults.
  */
 import { assert } from "../lib/assert.ts";
 import { isLeaseSafe } from "../raft/lease.ts";
@@ -19,7 +19,8 @@ const ELECTIONS_PER_REQUEST = 4;
 const SHORT_ELECTION_TIMEOUT_MS = 500;
 
 /**
- * The default limit of a long step, and those of all other work (`docs/internals/decisions/long-steps.md`).
+ * The default limit of a long step, and those of all other work
+ * (`docs/internals/decisions/time-and-memory.md#long-steps`).
  */
 const LONG_CPU_MS = 30_000;
 const USUAL_CPU_LIMITS = { commandCpuMs: 900, scriptCpuMs: 2_000 };

@@ -1,7 +1,8 @@
 /**
- * The announced pauses of this node and of its peers (`docs/internals/decisions/long-steps.md`). A node that
- * blocks its event loop for seconds says so in its pings. The others then excuse its silence, and the
- * timeouts of the requests that need it stand still.
+ * The announced pauses of this node and of its peers
+ * (`docs/internals/decisions/time-and-memory.md#long-steps`). A node that blocks its event loop for seconds
+ * says so in its pings. The others then excuse its silence, and the timeouts of the requests that need it
+ * stand still.
  *
  * An excuse only delays the detection of a failure. It confirms no read and extends no lease.
  */

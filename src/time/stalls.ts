@@ -1,7 +1,7 @@
 /**
  * The stalls of this node's event loop, whatever their cause: a long step, a stopped process, or a lack of
  * CPU time. During a stall, requests wait in the sockets, and so does the news that their clients have left.
- * A pop must not run before that news was read (`docs/internals/decisions/blocking-commands.md`).
+ * A pop must not run before that news was read (`docs/internals/decisions/data-types.md#blocking-commands`).
  */
 import type { Clock } from "../env/env.ts";
 

@@ -1,7 +1,7 @@
 /**
- * The owner of a node's time (`docs/internals/decisions/time-budget.md`). A node has one event loop, and
- * reads its sockets only between turns. So every turn must stay short, however much work waits: only then
- * are Raft's messages and health probes answered in time.
+ * The owner of a node's time (`docs/internals/decisions/time-and-memory.md#the-time-budget`). A node has one
+ * event loop, and reads its sockets only between turns. So every turn must stay short, however much work
+ * waits: only then are Raft's messages and health probes answered in time.
  *
  * Work runs between `enter` and `leave`, which attribute its time to a kind (`kinds.ts`). Long loops call
  * `charge` as they go, and stop when `hasTime` returns `false`. They continue in a later turn, usually with

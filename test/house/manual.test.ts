@@ -1,15 +1,11 @@
-/** Rules for the manual, which is the README and the pages directly in `docs/`, and for its details. */
+/** Rules for the manual, which is the README and the pages directly in `docs/`. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, sourceFiles } from "./source-files.ts";
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
-const DETAILS = "reference/{cache,console,damage,failover,limit,memory,redis,script,search}-details.md";
-const PAGES = [
-  "README.md",
-  ...["*.md", DETAILS].flatMap((glob) => sourceFiles(["docs"], glob)).map(({ path }) => path),
-];
+const PAGES = ["README.md", ...sourceFiles(["docs"], "*.md").map(({ path }) => path)];
 
 /** Each match of `pattern` in the pages that `known` lacks. */
 function unknownNames(pages: readonly string[], pattern: RegExp, known: ReadonlySet<string>): string[] {
@@ -19,8 +15,8 @@ function unknownNames(pages: readonly string[], pattern: RegExp, known: Readonly
 }
 
 test("every metric that the manual names exists", () => {
-  // Compose gives its volumes the same prefix.
-  const metric = /(?<!docker .*)\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
+  // Compose's volumes and the prompt's hidden history file have the same prefix.
+  const metric = /(?<!docker .*|\.)\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
   // The fields that Flotilla adds to INFO have the same prefix.
   const defined = textOf("docs/reference/metrics.md") + textOf("src/server/redis/diagnostics/info-text.ts");
   expect(unknownNames(PAGES, metric, new Set(defined.match(metric)))).toEqual([]);

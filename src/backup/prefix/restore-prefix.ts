@@ -2,7 +2,7 @@
  * Puts the keys with one prefix back into a cluster that is in use. The command replays them into a temporary
  * file, and compares them with the live keys. It imports those that differ twice: as a dry run for the
  * preview, and then for real. A second comparison finds what clients have changed meanwhile.
- * `docs/internals/decisions/restore.md` has the reasons.
+ * `docs/internals/decisions/moving-data.md#restore` has the reasons.
  */
 
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";

@@ -1,4 +1,6 @@
-/** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
+/**
+ * Fills an empty cluster from a backup. `docs/internals/decisions/moving-data.md#restore` explains the steps.
+ */
 
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
 import { LEVEL_10 } from "../../../protocol/feature-level.ts";

@@ -7,7 +7,7 @@
  * 4. The driver reads the catalog. This is the moment.
  * 5. Every leader confirms that its group has no locks and has not changed, and lets the writes continue.
  *
- * `docs/internals/decisions/moments.md` has the reasons.
+ * `docs/internals/decisions/moving-data.md#moments` has the reasons.
  */
 
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";

@@ -1,6 +1,6 @@
 /**
- * Compares the replicas of a shard (`docs/internals/decisions/comparing-replicas.md`): has the leader log the
- * command `digest`, collects the digests of the members, and tells them the result.
+ * Compares the replicas of a shard (`docs/internals/decisions/repair.md#comparing-replicas`): has the leader
+ * log the command `digest`, collects the digests of the members, and tells them the result.
  */
 import type { CompareShard } from "../../../protocol/client/damage-requests.ts";
 import { type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";

@@ -30,7 +30,7 @@ export interface EngineRebuildDependencies {
   readonly closeSnapshots: () => void;
 }
 
-const LAST_COPY = "restore a backup, or follow all steps of docs/operations.md#repair-the-last-copy";
+const LAST_COPY = "restore a backup, or follow all steps of docs/damage.md#repair-the-last-copy";
 
 export class EngineRebuild implements RebuiltStore {
   readonly name = "engine";

@@ -1,5 +1,5 @@
 /**
- * Decides when a damaged node rebuilds its stores (`docs/internals/decisions/damaged-tables.md`).
+ * Decides when a damaged node rebuilds its stores (`docs/internals/decisions/repair.md#damaged-tables`).
  *
  * The node wants a rebuild once nothing stands in its way, and says so in the flags of its messages. The
  * system group grants that to one node at a time. Each store then does its own steps. When the node stops

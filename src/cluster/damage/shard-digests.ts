@@ -1,6 +1,6 @@
 /**
- * A replica's part in the comparison of a shard (`docs/internals/decisions/comparing-replicas.md`). It does
- * nothing by itself: the requests of `comparison.ts` drive each step.
+ * A replica's part in the comparison of a shard (`docs/internals/decisions/repair.md#comparing-replicas`). It
+ * does nothing by itself: the requests of `comparison.ts` drive each step.
  */
 import type { CompareShard } from "../../../protocol/client/damage-requests.ts";
 import { errorResponse } from "../../../protocol/errors.ts";

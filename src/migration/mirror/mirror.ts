@@ -1,7 +1,7 @@
 /**
  * A mirror keeps a copy of a live store: it copies all keys, and then copies each changed key again
- * (`docs/internals/decisions/mirrors.md`). `mirror-import.ts` and `mirror-export.ts` are its two directions.
- * For example, a client of the source sends `LPUSH jobs 7`:
+ * (`docs/internals/decisions/moving-data.md#mirrors`). `mirror-import.ts` and `mirror-export.ts` are its two
+ * directions. For example, a client of the source sends `LPUSH jobs 7`:
  *
  * 1. The `Feed` hears that `jobs` has changed, and lists the key in the `MirrorBacklog`.
  * 2. The next round takes the key. The `Copier` reads it with DUMP, and the `Writer` replaces it with

@@ -9,7 +9,7 @@ export interface FailedNode {
 const KEEP = "Keep the data directory as it is, and look for disk errors in the kernel's log.";
 const REPLACE =
   "start a node with a new id, --join and --replaces <this node>, then run: flotilla replace <this node> <new node>";
-const LAST_COPY = "If no other node has its data, see docs/operations.md#repair-the-last-copy.";
+const LAST_COPY = "If no other node has its data, see docs/damage.md#repair-the-last-copy.";
 
 /** How a member of a larger cluster gets its data back. */
 export const MEMBER_REMEDIES = {

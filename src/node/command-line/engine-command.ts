@@ -56,7 +56,7 @@ export interface Surroundings {
 
 const BEFORE_LAST_COPY =
   "Keep the other members down. Before you repair the last copy, copy the data directories of all members, and compare their repair plans. " +
-  "Follow all steps in docs/operations.md#repair-the-last-copy.";
+  "Follow all steps in docs/damage.md#repair-the-last-copy.";
 
 const examples = (name: string): string => `
 Examples:

@@ -530,7 +530,7 @@ test("a member is not repaired, and is told the remedy for its damage", async ()
   expect(fs.paths()).toEqual(files);
   fs.remove(`${LOG}/end`);
   expect((await runEngine(fs, "repair", "/data")).err).toContain("so replace it");
-  const procedure = /other members down.*copy.*compare.*docs\/operations.md#repair-the-last-copy/;
+  const procedure = /other members down.*copy.*compare.*docs\/damage.md#repair-the-last-copy/;
   expect((await runEngine(fs, "repair", "/data")).err).toMatch(procedure);
   expect((await runEngine(fs, "repair", "/data", "--last-copy")).out).toMatch(procedure);
   await repairedNode(fs, "--last-copy");

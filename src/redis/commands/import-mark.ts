@@ -1,6 +1,6 @@
 /**
  * The command with which `flotilla import --follow` stores its position atomically with its writes
- * (`docs/internals/decisions/following-redis.md`).
+ * (`docs/internals/decisions/moving-data.md#following-redis`).
  */
 import type { ShardId } from "../../../protocol/ids.ts";
 import { KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";

@@ -1,6 +1,6 @@
 /**
- * A Lua 5.1 state that runs scripts and functions as Redis does. `docs/internals/decisions/lua-sandbox.md`
- * describes the design.
+ * A Lua 5.1 state that runs scripts and functions as Redis does.
+ * `docs/internals/decisions/scripts.md#the-lua-interpreter` describes the design.
  */
 import type { RegisteredFunction } from "../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";

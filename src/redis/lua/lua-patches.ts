@@ -1,7 +1,7 @@
 /**
  * The changes that Lua 5.1 needs to run the scripts of several users. They are applied to the WebAssembly
- * binary of wasmoon-lua5.1 when it is loaded. `docs/internals/decisions/lua-sandbox.md` gives the reasons,
- * and tells how to find these positions in another build.
+ * binary of wasmoon-lua5.1 when it is loaded. `docs/internals/decisions/scripts.md#the-lua-interpreter` gives
+ * the reasons, and tells how to find these positions in another build.
  */
 import { createHash } from "node:crypto";
 import { GLOBAL_HEAP_BYTES, STATE_GLOBAL } from "./lua-module.ts";

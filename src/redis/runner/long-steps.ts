@@ -1,6 +1,6 @@
 /**
  * Decides whether a step that has reached its usual CPU limit may continue as a long step
- * (`docs/internals/decisions/long-steps.md`).
+ * (`docs/internals/decisions/time-and-memory.md#long-steps`).
  */
 import { LimitExceeded, TransactionAborted } from "../../data/errors.ts";
 import type { Clock, Log } from "../../env/env.ts";

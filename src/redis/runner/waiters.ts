@@ -3,7 +3,7 @@
  *
  * This table only decides when to wake a client, whose node then repeats the command. So the table is not
  * replicated, a needless wake-up is harmless, and no element is ever taken for a client that has left
- * (`docs/internals/decisions/blocking-commands.md`).
+ * (`docs/internals/decisions/data-types.md#blocking-commands`).
  *
  * A waiter is either a consumer, which takes what it waits for (BLPOP), or a reader, which does not (XREAD).
  * A write wakes all readers for which a key has entries, and as many consumers as it has elements for. Their

@@ -1,6 +1,6 @@
 /**
  * This folder keeps a request that needs data from the disk from delaying the others
- * (`docs/internals/decisions/large-data.md`).
+ * (`docs/internals/decisions/storage.md#large-data`).
  *
  * A point lookup that misses the page cache is an obstacle, like a lock (`group-scope.ts`): the step is
  * rolled back, and the request is parked here until `DiskReads` has fetched the data. Then it runs again from

@@ -1,7 +1,7 @@
 /**
- * This folder keeps keyspaces within their size limits (`docs/internals/decisions/size-limits.md`). Each
- * group enforces its share of a limit alone. Every replica counts the bytes, and the leader refuses writes or
- * logs evictions.
+ * This folder keeps keyspaces within their size limits (`docs/internals/decisions/writes.md#size-limits`).
+ * Each group enforces its share of a limit alone. Every replica counts the bytes, and the leader refuses
+ * writes or logs evictions.
  *
  * For example, a write takes an evicting keyspace above its budget:
  *

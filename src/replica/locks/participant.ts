@@ -1,6 +1,6 @@
 /**
  * A group's part in transactions across groups. `src/coordinator` drives them, and
- * `docs/internals/decisions/transactions-across-groups.md` explains the protocol. For example, a batch
+ * `docs/internals/decisions/transactions.md#the-coordinator` explains the protocol. For example, a batch
  * renames `a` in this group to `b` in another one:
  *
  * 1. `lockKeys` logs a lock on `a`. Once the entry is applied, the coordinator gets the value. From now on

@@ -1,6 +1,6 @@
 /**
  * Decides whether a leader may answer a read without a round of heartbeats.
- * `docs/internals/decisions/read-confirmations.md` has the safety argument.
+ * `docs/internals/decisions/reads.md#read-confirmations` has the safety argument.
  */
 import { markedBy } from "../../../protocol/client/read-mark.ts";
 import type { ProbeListener } from "../../../protocol/client/request-context.ts";

@@ -1,6 +1,6 @@
 /**
  * Asks other nodes for their terms, so that the leaders on this node can confirm reads without a round of
- * heartbeats (`docs/internals/decisions/read-confirmations.md`). One probe carries the questions of all
+ * heartbeats (`docs/internals/decisions/reads.md#read-confirmations`). One probe carries the questions of all
  * groups in a turn. This file decides which nodes to ask, and when to give up; `confirmation.ts` decides what
  * the answers prove.
  *

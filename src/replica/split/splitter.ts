@@ -1,7 +1,7 @@
 /**
  * Splits a group in two. The parent keeps the lower shards, and a new group, the child, takes the upper ones.
  * Engine keys contain the shard and not the group, so no data moves.
- * `docs/internals/decisions/splitting-groups.md` explains why each step is safe.
+ * `docs/internals/decisions/membership.md#splitting-groups` explains why each step is safe.
  *
  *  1. The leader proposes the split as an entry of its own (`split-proposer.ts`), at index I in term T.
  *  2. Each replica applies the entry and creates its replica of the child. The child's log continues after

@@ -1,7 +1,7 @@
 /**
  * Lists the keys of a group by their deadline, so that the leader can delete them when they expire
- * (`docs/internals/decisions/time-to-live.md`). A hash is listed under the first deadline of the key or of a
- * field.
+ * (`docs/internals/decisions/writes.md#keys-expire-by-log-time`). A hash is listed under the first deadline
+ * of the key or of a field.
  *
  * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row
  * that it replaces. The cursors are local, and only tell the leader where to search.

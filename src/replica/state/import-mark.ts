@@ -1,7 +1,7 @@
 /**
  * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position
- * (`docs/internals/decisions/following-redis.md`). While a shard has a mark, its leader does not delete
- * expired keys.
+ * (`docs/internals/decisions/moving-data.md#following-redis`). While a shard has a mark, its leader does not
+ * delete expired keys.
  *
  * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots
  * and splits carry it, no client can name it, and a restore leaves it out.

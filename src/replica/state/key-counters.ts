@@ -25,8 +25,8 @@ const ENTRIES_PER_CHECK = 1000;
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
 /**
- * A replica's counters of keys (`docs/internals/decisions/key-counts.md`). A keyspace with a size limit has
- * permanent ("kept") counters, which are stored with the group's state. Other counters are temporary.
+ * A replica's counters of keys (`docs/internals/decisions/reads.md#key-counts`). A keyspace with a size limit
+ * has permanent ("kept") counters, which are stored with the group's state. Other counters are temporary.
  */
 export class KeyCounters {
   /** Changes whenever a counter is removed or replaced, so that code that holds a counter can notice. */

@@ -1,6 +1,6 @@
 /**
  * Lets a node lead one large step at a time, in all its groups together, to bound its memory
- * (`docs/internals/decisions/large-steps.md`). The groups take turns, so that none starves.
+ * (`docs/internals/decisions/time-and-memory.md#large-steps`). The groups take turns, so that none starves.
  */
 import type { Clock } from "../../env/env.ts";
 

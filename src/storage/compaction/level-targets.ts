@@ -5,7 +5,7 @@
  * level that would be too small to be worth a rewrite stays empty.
  *
  * Computed from the first level downwards, the last level could be hardly larger than the one above it, and
- * half of the store could be overwritten data (`docs/internals/decisions/level-sizes.md`).
+ * half of the store could be overwritten data (`docs/internals/decisions/storage.md#level-sizes`).
  */
 
 import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";

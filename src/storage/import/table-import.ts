@@ -1,6 +1,6 @@
 /**
  * Adds sorted data to the last level, so that it passes neither the store's memtable nor compactions
- * (RocksDB: `IngestExternalFile`). `docs/internals/decisions/raft-snapshots.md` has the reasons.
+ * (RocksDB: `IngestExternalFile`). `docs/internals/decisions/raft.md#snapshots` has the reasons.
  *
  * 1. The caller adds key ranges in which the store holds nothing, and writes their entries in order. The
  *    store flushes its memtable, and reserves one sequence number for all entries.

@@ -1,5 +1,6 @@
 /**
- * Reads of tables that do not block the event loop. `docs/internals/decisions/large-data.md` has the reasons.
+ * Reads of tables that do not block the event loop. `docs/internals/decisions/storage.md#large-data` has the
+ * reasons.
  *
  * A non-blocking read fails if it misses the page cache. The kernel is then told to fetch the bytes. In this
  * way, many fetches can be in flight without a thread for each. The kernel does not report when a fetch

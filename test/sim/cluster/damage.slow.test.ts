@@ -1,4 +1,4 @@
-/** What nodes do about damaged tables: `docs/internals/decisions/damaged-tables.md`. */
+/** What nodes do about damaged tables: `docs/internals/decisions/repair.md#damaged-tables`. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { checkDamage } from "../../../src/health/damage.ts";

@@ -1,4 +1,4 @@
-/** Transfers of leadership while other features are busy: `docs/internals/decisions/successors.md`. */
+/** Transfers of leadership while other features are busy: `docs/internals/decisions/raft.md#successors`. */
 import { describe, expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";

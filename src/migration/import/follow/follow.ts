@@ -1,7 +1,7 @@
 /**
  * `flotilla import --follow`: attaches to Redis as a replica, loads its snapshot, and applies its stream of
- * writes until the cut-over. `docs/internals/decisions/following-redis.md` explains the design. For example,
- * a client of the source sends `INCR n`:
+ * writes until the cut-over. `docs/internals/decisions/moving-data.md#following-redis` explains the design.
+ * For example, a client of the source sends `INCR n`:
  *
  * 1. `RedisReplica` receives the command at offset 700, and appends it to its `Spool`.
  * 2. `Follower` takes it into the next round, which begins at offset 650. `UnitReader` makes it a unit with

@@ -1,7 +1,7 @@
 /**
- * Frequent scripts run as JavaScript (`docs/internals/decisions/compiled-scripts.md`). The interpreter
- * remains the definition of Lua. A compiled run either has exactly the effects and the result of an
- * interpreted one, or it *bails out*: its caller undoes it, and the interpreter runs the script from the
+ * Frequent scripts run as JavaScript (`docs/internals/decisions/scripts.md#compiled-scripts`). The
+ * interpreter remains the definition of Lua. A compiled run either has exactly the effects and the result of
+ * an interpreted one, or it *bails out*: its caller undoes it, and the interpreter runs the script from the
  * start.
  *
  * For example, `return redis.call('INCR', KEYS[1]) + 1` is interpreted in its first calls. Then

@@ -1,6 +1,7 @@
 /**
  * This folder stores long strings and JSON documents in chunks, so that the deadline, the length and a part
- * of such a value can be read and changed without the rest (`docs/internals/decisions/long-values.md`).
+ * of such a value can be read and changed without the rest
+ * (`docs/internals/decisions/data-types.md#long-values`).
  *
  * For example, `SET` of 4 MB writes a head, a directory and 6 chunks. `EXPIRE` then rewrites only the head.
  * The first `SETBIT`s in a chunk cut it into smaller ones, and later ones edit one of those in place.

@@ -44,8 +44,8 @@ const PREFIX_DIGITS = 16;
 
 /**
  * Issues the ids of receipts, and tells the leaders what has become of the replies
- * (`docs/internals/decisions/redelivery.md`). Settling is idempotent, so a request is repeated until it
- * succeeds.
+ * (`docs/internals/decisions/data-types.md#redelivery`). Settling is idempotent, so a request is repeated
+ * until it succeeds.
  *
  * No request waits for an earlier one. One commit can hold the pops of any number of clients, so settlements
  * would otherwise fall behind until their receipts time out.

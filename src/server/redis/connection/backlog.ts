@@ -1,7 +1,8 @@
 /**
- * The batches that a busy leader has returned unexecuted (`docs/internals/decisions/time-budget.md`). They
- * wait on their client's node, without a timeout, in one line for each group and kind of work. New batches of
- * that kind join the line, and all other requests pass it.
+ * The batches that a busy leader has returned unexecuted
+ * (`docs/internals/decisions/time-and-memory.md#the-time-budget`). They wait on their client's node, without
+ * a timeout, in one line for each group and kind of work. New batches of that kind join the line, and all
+ * other requests pass it.
  */
 import type { Clock } from "../../../env/env.ts";
 import type { Departures } from "../../../net/departures.ts";

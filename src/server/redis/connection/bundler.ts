@@ -1,6 +1,6 @@
 /**
  * Merges the batches of a node's connections that span groups into bundles
- * (`docs/internals/decisions/bundles.md`). Each batch is a member of one bundle.
+ * (`docs/internals/decisions/transactions.md#bundles`). Each batch is a member of one bundle.
  */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { BUNDLE_RESULT } from "../../../../protocol/client/bundles.ts";

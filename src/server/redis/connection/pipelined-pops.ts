@@ -1,7 +1,7 @@
 /**
  * A blocking command usually runs alone. In a pipeline it may instead wait in the queue, and share a request
- * with its neighbors (`docs/internals/decisions/blocking-commands.md`). This file calls such a command a pop,
- * even if it is XREAD, and decides what may be in the queue together with one.
+ * with its neighbors (`docs/internals/decisions/data-types.md#blocking-commands`). This file calls such a
+ * command a pop, even if it is XREAD, and decides what may be in the queue together with one.
  */
 import { LEVEL_10 } from "../../../../protocol/feature-level.ts";
 import type { Command } from "../commands/server-command.ts";

@@ -1,6 +1,6 @@
 /**
- * FUNCTION and its subcommands. `docs/internals/decisions/function-leases.md` explains how a change reaches
- * all nodes.
+ * FUNCTION and its subcommands. `docs/internals/decisions/reads.md#function-leases` explains how a change
+ * reaches all nodes.
  */
 
 import type { FunctionLibrary } from "../../../../protocol/client/function-libraries.ts";

@@ -1,5 +1,5 @@
 /**
- * Lets PUBLISH skip the nodes without subscribers (`docs/internals/decisions/vacancy-leases.md`).
+ * Lets PUBLISH skip the nodes without subscribers (`docs/internals/decisions/reads.md#vacancy-leases`).
  *
  * A node without subscribers grants a _vacancy lease_ to each publishing node that asks. It then confirms no
  * subscription until those nodes have given up their leases, or the leases have expired. For example, n1
