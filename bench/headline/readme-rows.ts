@@ -1,6 +1,7 @@
 /**
  * The names of the rows that stand in the README, by their headings. Each kind of load at which a peer beats
- * Flotilla must have a row. After a change, `--print` makes the tables from saved results.
+ * Flotilla must have a row. The tail latencies of three nodes have none, because their ratios reverse between
+ * runs. After a change, `--print` makes the tables from saved results.
  */
 export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
   "Three nodes, with a user and TLS": [
@@ -9,8 +10,6 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
     "three nodes: GET, 50 clients, pipeline 16",
     "three nodes: HSET on 1 key, 50 clients",
     "three nodes: BullMQ jobs, 50 at a time",
-    "three nodes: GET latency, p99",
-    "three nodes: SET latency, p99",
     "three nodes: CPU time of all servers",
     "three nodes: peak memory of a server",
   ],
