@@ -67,7 +67,7 @@ Examples:
 
 First stop the node or program that uses the directory. For a node, verify and repair cover its tables, its Raft log, its
 collections and its leaderless keyspaces. repair refuses a member of a larger cluster, which gets its data from the other
-members instead (see docs/operations.md). repair needs free disk space for the tables and the log that it writes.
+members instead (see docs/damage.md). repair needs free disk space for the tables and the log that it writes.
 
 verify cannot detect two kinds of damage: files that were replaced by older copies together with the manifest, and
 damage to the last record of a log or manifest after a crash.
