@@ -8,6 +8,7 @@ import type { Clock } from "../env/env.ts";
 import { equalBytes, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import { xxh3, xxh64 } from "../lib/hash.ts";
 import { CHUNK_CODECS } from "../redis/rdb/chunk-codecs.ts";
+import { decodeHead } from "../redis/rdb/time-series-head.ts";
 import { HEADER_ITERATOR, type RdbStreamState, type RdbValue } from "../redis/rdb/value.ts";
 import type { Collection, KeyItem, Value } from "./items.ts";
 import { RoundedSums } from "./rounded-sums.ts";
@@ -17,7 +18,12 @@ import { unpack } from "./values.ts";
 export type Content = Pick<KeyItem, "value" | "expiresAtMs" | "siblings">;
 
 /** `existence`: only one store has the key. */
-export type Aspect = (typeof ASPECTS)[number] | "existence" | "expiring fields" | "expiry time";
+export type Aspect =
+  | (typeof ASPECTS)[number]
+  | "existence"
+  | "expiring fields"
+  | "expiry time"
+  | "compaction rules";
 
 export interface Comparison {
   readonly clock: Pick<Clock, "wallMs">;
@@ -27,6 +33,8 @@ export interface Comparison {
   readonly lacksCounters?: boolean;
   /** Tolerates no rounding in the numbers of module types. */
   readonly isUnrounded?: boolean;
+  /** The name of both keys. With it, the compaction rules count, which the DUMP of Redis lacks. */
+  readonly key?: Uint8Array;
   /** See `checkpoints`. */
   readonly checkpoint: () => Promise<void> | undefined;
 }
@@ -45,8 +53,8 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
   readonly expiring: (bigint | undefined)[];
   /** The members with the score -0, which Redis turns into 0 in some encodings. */
   negativeZeros: bigint;
-  /** The header of a time series. It has the compaction rules, which the DUMP of Redis lacks. */
-  seriesHeader: bigint;
+  /** The header of a time series, which has its compaction rules. */
+  seriesHeader: Uint8Array | undefined;
   readonly rounded: RoundedSums;
 }
 
@@ -86,6 +94,7 @@ export async function differenceOf(
   if (aspect !== undefined) return aspect;
   if (first.bytes !== undefined && !isSameContent(first.type, first.bytes, second.bytes!)) return "value";
   if (!first.rounded.isCloseTo(second.rounded, comparison.isUnrounded === true)) return "value";
+  if (linksOf(first, comparison) !== linksOf(second, comparison)) return "compaction rules";
   const lasting = secondOf(comparison.clock.wallMs() + CLOCK_ERROR_MS, startMs) + 1;
   const differs = (_: unknown, at: number): boolean =>
     at >= Math.min(lasting, SECONDS_MAX) && first.expiring[at] !== second.expiring[at];
@@ -112,6 +121,14 @@ export async function fingerprintOf(
   const unexpired = expiring.reduce<bigint>((total, sum = 0n, at) => (at === 0 ? total : total + sum), 0n);
   if (sums.type === "hash" && sums.value + unexpired === 0n) return undefined;
   return `${xxh3(utf8([...Object.values(sums), unexpired, bytes && xxh3(bytes), expiresAtMs].join()))}`;
+}
+
+/** The links of a series count only under the key for which they were made. */
+function linksOf({ seriesHeader }: Digest, { key }: Comparison): string {
+  const head = key && seriesHeader && decodeHead(seriesHeader);
+  if (head === undefined || head.name !== nameOfBytes(key!)) return "";
+  const rules = head.rules.map((rule) => [rule.destination, rule.aggregator, rule.duration, rule.alignment]);
+  return [head.source, ...rules.sort()].join();
 }
 
 function secondOf(ms: number, startMs: number): number {
@@ -146,7 +163,7 @@ async function digestOf(
     value: 0n,
     expiring: [],
     negativeZeros: 0n,
-    seriesHeader: 0n,
+    seriesHeader: undefined,
     rounded: new RoundedSums(),
     "stream counters": 0n,
     "consumer groups": 0n,
@@ -215,7 +232,7 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
     default:
       for (const chunk of part.elements) {
         if (part.type === "timeseries" && chunk.iterator === HEADER_ITERATOR)
-          digest.seriesHeader = xxh64(chunk.data);
+          digest.seriesHeader = chunk.data.slice();
         yield include(CHUNK_CODECS[part.type].digest(chunk, digest.rounded.add));
       }
   }

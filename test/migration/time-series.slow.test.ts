@@ -24,6 +24,7 @@ import { decodeHead, encodeHead } from "../../src/redis/rdb/time-series-head.ts"
 import type { RdbChunks } from "../../src/redis/rdb/value.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
+import { expectEnd, flotilla } from "../support/in-process-cli.ts";
 import { startNode } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -236,4 +237,29 @@ test("a mirror finds a rule that was created while it was stopped, and follows R
     await eventually("the rule has followed", async () => (await sourceOf(copy.client, "b")) === "c");
     cutOver();
   });
+});
+
+test.each([
+  ["is missing", []],
+  ["has another aggregator", [RULE.with(4, "avg")]],
+  ["has another duration", [RULE.with(5, 20)]],
+  ["has another alignment", [[...RULE, 3]]],
+])("compare, and an import that keeps the key, name a series whose rule %s", async (_, commands) => {
+  await using from = await startNode();
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  await run(from.client, [...SERIES, RULE]);
+  await run(copy.client, [...SERIES, ...commands]);
+  for (const command of ["compare", "import"])
+    expectEnd(await flotilla(copy, [command, `redis://${from.address}`]), 1, /"a".* its compaction rules/);
+});
+
+test("compare ignores the order of rules, and those that have ended", async () => {
+  await using from = await startNode();
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  const linking = (...names: string[]) => names.flatMap((name) => [["TS.CREATE", name], RULE.with(2, name)]);
+  await run(from.client, [SERIES[0]!, ...linking("b", "rules")]);
+  await run(copy.client, [SERIES[0]!, ...linking("rules", "b")]);
+  expectEnd(await flotilla(copy, ["import", `redis://${from.address}`]), 0);
+  await run(copy.client, [...linking("ended"), ["DEL", "ended"]]);
+  expectEnd(await flotilla(copy, ["compare", `redis://${from.address}`]), 0);
 });

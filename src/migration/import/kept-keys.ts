@@ -50,6 +50,7 @@ async function differenceFrom(
   const comparison = {
     clock: job.env.clock,
     hasExactDeadlines: deadlineKind === undefined,
+    key: key.item.key,
     checkpoint: checkpoints(job),
   };
   try {

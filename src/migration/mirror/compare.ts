@@ -4,7 +4,7 @@
  * side. A server's own count of keys must not exceed what the scan has found.
  */
 import { quoteKey } from "../../../protocol/quote-key.ts";
-import { bytesOfName, concatBytes } from "../../lib/bytes.ts";
+import { bytesOfName, concatBytes, utf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { RdbError } from "../../redis/rdb/value.ts";
@@ -17,7 +17,8 @@ import {
 } from "../difference.ts";
 import { Vanished } from "../export/read-collection.ts";
 import { SeenMembers } from "../export/seen-members.ts";
-import type { Words } from "../import/follow/units.ts";
+import { type Words, wordsOf } from "../import/follow/units.ts";
+import { plainOf } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection } from "../retries.ts";
@@ -122,6 +123,14 @@ async function* verdictsOf(
   const sizes = await sizesOf([redis, cluster], database, keys);
   const items = keys.map((key, at) => ({ key, bytes: sizes.bytes[at]! }));
   const large = items.filter(({ bytes }) => bytes > SMALL_BYTES_MAX).map(({ key }) => key);
+  /** The time series that are equal so far. */
+  const series: Uint8Array[] = [];
+  const judge = async (key: Uint8Array, a: Found, b: Found): Promise<[Uint8Array, Verdict][]> => {
+    const verdict = await verdictOf(a, b, comparison);
+    if (verdict !== undefined) return [[key, verdict]];
+    if (!(a instanceof Refusal) && a?.isSeries && b !== undefined) series.push(key);
+    return [];
+  };
   for (const batch of inBatches(items.filter(({ bytes }) => bytes <= SMALL_BYTES_MAX))) {
     const read = (store: Store) =>
       readSmall(
@@ -135,17 +144,31 @@ async function* verdictsOf(
       const a = ofRedis[at];
       const b = ofCluster[at];
       if (a === TOO_LARGE || b === TOO_LARGE) large.push(key);
-      else {
-        const verdict = await verdictOf(a, b, comparison);
-        if (verdict !== undefined) yield [key, verdict];
-      }
+      else yield* await judge(key, a, b);
     }
   }
   for (const key of large) {
     const [a, b] = await Promise.all([redis.readLarge(database, key), cluster.readLarge(database, key)]);
-    const verdict = await verdictOf(a, b, comparison);
-    if (verdict !== undefined) yield [key, verdict];
+    yield* await judge(key, a, b);
   }
+  // The DUMP of Redis lacks the rules, and that of the cluster also has those that have ended.
+  const ask = (store: Store) => store.ask(database, series, [wordsOf("TS.INFO")]);
+  const infos = series.length === 0 ? [] : await Promise.all([redis, cluster].map(ask));
+  for (const [at, key] of series.entries()) {
+    const replies = infos.map((ofStore) => ofStore[at]![0]);
+    const error = replies.find((reply) => reply instanceof Error);
+    if (error !== undefined) yield [key, { kind: "unreadable", reason: error.message }];
+    else if (rulesIn(replies[0]) !== rulesIn(replies[1]))
+      yield [key, { kind: "differs", aspect: "compaction rules" }];
+  }
+}
+
+/** In both versions of the protocol, a reply to TS.INFO has four words for each rule. */
+function rulesIn(info: unknown): string {
+  const fields = plainOf(info, utf8);
+  const words = [fields[fields.lastIndexOf("rules") + 1]].flat(2);
+  const rules = Array.from({ length: words.length / 4 }, (_, at) => words.slice(4 * at, 4 * at + 4));
+  return JSON.stringify(rules.sort());
 }
 
 async function verdictOf(

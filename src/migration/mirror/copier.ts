@@ -133,7 +133,7 @@ export class Copier {
       else this.#job.omissions.withdraw(id);
     }
     if (batch[0]!.checksFirst) {
-      // No comparison covers the rules of a time series, so it is copied anyway, unless Redis would refuse
+      // This comparison omits the rules of a time series, so it is copied anyway, unless Redis would refuse
       // it.
       const isFromRedis = this.#sides.source.complete !== undefined;
       const { series = [], others = [] } = Object.groupBy(copies, ({ found }) =>
