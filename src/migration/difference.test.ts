@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { idAt, MIN_ID } from "../data/stream/id.ts";
+import { DEFAULT_SETTINGS } from "../data/stream/producers.ts";
 import { utf8 } from "../lib/bytes.ts";
 import type { RdbValue } from "../redis/rdb/value.ts";
 import { type Content, differenceOf, fingerprintOf } from "./difference.ts";
@@ -31,6 +33,14 @@ const filter = (...chunks: [end: number, bytes: number[]][]): RdbValue => ({
     data: Uint8Array.from(data),
   })),
 });
+
+/** Each time is that of the record of a producer. */
+const stream = (durationSeconds: number, ...timesMs: number[]): RdbValue => {
+  const records = timesMs.map((timeMs) => ({ name: utf8("m"), id: idAt(timeMs) }));
+  const idempotence = { ...DEFAULT_SETTINGS, durationSeconds, producers: [{ name: utf8("p"), records }] };
+  const state = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: 0, groups: [], idempotence };
+  return { type: "stream", elements: [], state: () => state };
+};
 
 /** The keys differ, but only a fingerprint shows it. */
 const TOLERATED = "tolerated";
@@ -89,6 +99,8 @@ test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
     "value",
   ],
   ["another float", of("json", "[18.1729696]"), of("json", "[18.1729697]"), "value"],
+  ["the settings of producers", stream(5), stream(6), "idempotent producers"],
+  ["a record that has expired in one store", stream(5, NOW_MS - 5000), stream(5), undefined],
   ["the chunks of a filter", filter([5, [0, 0, 1, 2]]), filter([4, [1]], [5, [2]]), undefined],
   ["the place of a filter's bits", filter([5, [0, 0, 1, 2]]), filter([5, [0, 0, 2, 1]]), "value"],
 ])("%s", async (_, a, b, aspect) => {

@@ -1,9 +1,10 @@
 /**
  * Defines when two keys are equal. Each key is reduced to a digest, which ignores its encoding, its division
  * into parts, and the order of sets and hashes. `differenceOf` tolerates what differs between two servers
- * that hold the same data. `fingerprintOf` tolerates nothing.
+ * that hold the same data. `fingerprintOf` ignores only the records of idempotent producers.
  */
 import { formatId } from "../data/stream/id.ts";
+import { DEFAULT_SETTINGS } from "../data/stream/producers.ts";
 import type { Clock } from "../env/env.ts";
 import { equalBytes, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import { xxh3, xxh64 } from "../lib/hash.ts";
@@ -31,6 +32,8 @@ export interface Comparison {
   readonly hasExactDeadlines: boolean;
   /** Ignores the counters of streams and of their groups, which Redis 6.2 does not have. */
   readonly lacksCounters?: boolean;
+  /** Ignores the settings and records of idempotent producers. */
+  readonly ignoresProducers?: boolean;
   /** Tolerates no rounding in the numbers of module types. */
   readonly isUnrounded?: boolean;
   /** The name of both keys. With it, the compaction rules count, which the DUMP of Redis lacks. */
@@ -39,7 +42,14 @@ export interface Comparison {
   readonly checkpoint: () => Promise<void> | undefined;
 }
 
-const ASPECTS = ["type", "value", "stream counters", "consumer groups", "pending entries"] as const;
+const ASPECTS = [
+  "type",
+  "value",
+  "stream counters",
+  "consumer groups",
+  "pending entries",
+  "idempotent producers",
+] as const;
 
 /** Sums of 64-bit hashes, so that a collection of any size can be compared. */
 interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigint> {
@@ -51,6 +61,8 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
    * Which of them count is known only after both keys are read.
    */
   readonly expiring: (bigint | undefined)[];
+  /** Like `expiring`, for the records of idempotent producers. `undefined`: there are none to compare. */
+  records: (bigint | undefined)[] | undefined;
   /** The members with the score -0, which Redis turns into 0 in some encodings. */
   negativeZeros: bigint;
   /** The header of a time series, which has its compaction rules. */
@@ -96,9 +108,12 @@ export async function differenceOf(
   if (!first.rounded.isCloseTo(second.rounded, comparison.isUnrounded === true)) return "value";
   if (linksOf(first, comparison) !== linksOf(second, comparison)) return "compaction rules";
   const lasting = secondOf(comparison.clock.wallMs() + CLOCK_ERROR_MS, startMs) + 1;
-  const differs = (_: unknown, at: number): boolean =>
-    at >= Math.min(lasting, SECONDS_MAX) && first.expiring[at] !== second.expiring[at];
-  if (first.expiring.some(differs) || second.expiring.some(differs)) return "expiring fields";
+  const differ = (...sums: [Digest["expiring"], Digest["expiring"]]): boolean =>
+    sums.some((one) =>
+      one.some((_, at) => at >= Math.min(lasting, SECONDS_MAX) && sums[0][at] !== sums[1][at]),
+    );
+  if (differ(first.expiring, second.expiring)) return "expiring fields";
+  if (first.records && second.records && differ(first.records, second.records)) return "idempotent producers";
   if (a.expiresAtMs === b.expiresAtMs) return undefined;
   const errorMs = Math.abs(
     (a.expiresAtMs ?? Number.POSITIVE_INFINITY) - (b.expiresAtMs ?? Number.POSITIVE_INFINITY),
@@ -117,7 +132,7 @@ export async function fingerprintOf(
 ): Promise<string | undefined> {
   const { expiresAtMs } = content;
   if (expiresAtMs !== undefined && expiresAtMs <= nowMs) return undefined;
-  const { bytes, expiring, ...sums } = await digestOf(content, nowMs, { checkpoint });
+  const { bytes, expiring, records: _, ...sums } = await digestOf(content, nowMs, { checkpoint });
   const unexpired = expiring.reduce<bigint>((total, sum = 0n, at) => (at === 0 ? total : total + sum), 0n);
   if (sums.type === "hash" && sums.value + unexpired === 0n) return undefined;
   return `${xxh3(utf8([...Object.values(sums), unexpired, bytes && xxh3(bytes), expiresAtMs].join()))}`;
@@ -155,19 +170,21 @@ function partsOf(value: Value): Iterable<RdbValue> | AsyncIterable<Collection> {
 async function digestOf(
   { value, siblings }: Content,
   startMs: number,
-  { checkpoint, lacksCounters = false }: Pick<Comparison, "checkpoint" | "lacksCounters">,
+  { checkpoint, lacksCounters = false, ignoresProducers }: Omit<Comparison, "clock" | "hasExactDeadlines">,
 ): Promise<Digest> {
   const digest: Digest = {
     type: "",
     bytes: undefined,
     value: 0n,
     expiring: [],
+    records: undefined,
     negativeZeros: 0n,
     seriesHeader: undefined,
     rounded: new RoundedSums(),
     "stream counters": 0n,
     "consumer groups": 0n,
     "pending entries": 0n,
+    "idempotent producers": 0n,
   };
   let last: RdbValue | undefined;
   let count = 0;
@@ -184,7 +201,10 @@ async function digestOf(
     for (const bytes of [digest.bytes!, ...siblings]) digest.value += xxh64(bytes);
     digest.bytes = undefined;
   }
-  if (last!.type === "stream") addState(digest, last!.state(), lacksCounters);
+  if (last!.type !== "stream") return digest;
+  const state = last!.state();
+  addState(digest, state, lacksCounters);
+  if (!ignoresProducers) addProducers(digest, state, startMs);
   return digest;
 }
 
@@ -244,7 +264,6 @@ function addState(
   { lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState,
   lacksCounters: boolean,
 ): void {
-  const hashOf = (...parts: readonly (string | number)[]): bigint => xxh64(utf8(JSON.stringify(parts)));
   digest["stream counters"] = hashOf(
     formatId(lastId),
     ...(lacksCounters ? [] : [formatId(maxDeletedId), entriesAdded]),
@@ -259,6 +278,24 @@ function addState(
         digest["pending entries"] += hashOf(group, consumer, formatId(id), deliveries);
     }
   }
+}
+
+/** The counts of messages and duplicates are left out, because a copy may have others. */
+function addProducers(digest: Digest, { idempotence, unreadRecords }: RdbStreamState, startMs: number): void {
+  const { durationSeconds, recordsMax } = idempotence ?? DEFAULT_SETTINGS;
+  digest["idempotent producers"] = hashOf(durationSeconds, recordsMax);
+  if (unreadRecords) return;
+  digest.records = [];
+  for (const { name: producer, records } of idempotence?.producers ?? []) {
+    for (const { name, id } of records) {
+      const at = secondOf(Number.parseInt(formatId(id), 10) + 1000 * durationSeconds, startMs);
+      digest.records[at] = (digest.records[at] ?? 0n) + xxh64(id, pairOf(producer, name));
+    }
+  }
+}
+
+function hashOf(...parts: readonly (string | number)[]): bigint {
+  return xxh64(utf8(JSON.stringify(parts)));
 }
 
 function pairOf(name: Uint8Array, value: Uint8Array): bigint {

@@ -6,15 +6,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { mirrorImport, type Start } from "../../src/migration/mirror/mirror-import.ts";
 import { cli } from "../support/cli.ts";
 import { ExportProcess, FollowProcess, MANAGED_OPTIONS, SOURCE_OPTIONS } from "../support/followed-redis.ts";
-import { flotilla as inProcess } from "../support/in-process-cli.ts";
+import { expectEnd, flotilla as inProcess } from "../support/in-process-cli.ts";
 import { startNode } from "../support/module-keys.ts";
 import { empty } from "../support/redis-round-trip.ts";
 import { testSeed } from "../support/seed.ts";
 import { type Peer, peerNamed, run, startPeer } from "../support/server/redis-peers.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
+import { serverAt, testJob } from "../support/test-job.ts";
 
 const random = seededRandom(testSeed(import.meta.file));
 const program = peerNamed("Redis 8.8");
@@ -40,6 +42,9 @@ const MESSAGES: Word[][] = [
     noise(3000),
   ]),
 ];
+
+const FUTURE_ID = "9000000000000-1";
+const ENTRY = ["XADD", "s", FUTURE_ID, "f", "v"];
 
 const connect = (): Promise<RespClient> => RespClient.connect(cluster().nodes[0]!.port);
 
@@ -108,6 +113,58 @@ describe.skipIf(program === undefined)("the records of idempotent producers", ()
     using client = await RespClient.connect(Number(node.address.split(":")[1]));
     expect(await client.call("XINFO", "STREAM", "configured")).toContain("idmp-duration\r\n:777");
     expect(await client.call("XINFO", "STREAM", "recorded")).toContain("iids-tracked\r\n:1");
+  });
+
+  test("are followed by a mirror when a record displaces another one", async () => {
+    await using node = await startNode();
+    await using redis = await start(...MANAGED_OPTIONS);
+    const record = (message: string): Word[] => ["XIDMPRECORD", "s", "p", message, FUTURE_ID];
+    await run(redis.client, [ENTRY, ["XCFGSET", "s", "IDMP-MAXSIZE", "1"], record("1")]);
+    const write = () => run(redis.client, [record("2")]);
+    expectEnd(await inProcess(node, ["import", redis.url, "--follow"], write), 0);
+    expect(await node.client.command<string>(["XADD", "s", "IDMP", "p", "2", "*", "f", "v"])).toBe(FUTURE_ID);
+  });
+
+  test.each([
+    [["XCFGSET", "s", "IDMP-DURATION", "777"], { "idmp-duration": 777 }],
+    [["XCFGSET", "s", "IDMP-MAXSIZE", "7"], { "idmp-maxsize": 7 }],
+    [["XIDMPRECORD", "s", "p", "1", FUTURE_ID], { "iids-tracked": 1 }],
+  ])("differ after %j, which a mirror finds when it starts again", async (command, info) => {
+    await using node = await startNode();
+    await using redis = await start(...MANAGED_OPTIONS);
+    await run(redis.client, [ENTRY]);
+    const mirror = (kind: Start, signal: string) => {
+      const job = testJob();
+      return mirrorImport(job, node.client, kind, {
+        ...serverAt(redis.url),
+        mayEmpty: async () => false,
+        caughtUp: async () => job.stop.abort(new Error("interrupted", { cause: signal })),
+      });
+    };
+    await expect(mirror("empty", "SIGTERM")).rejects.toThrow("interrupted");
+    await run(redis.client, [command]);
+    const compared = await inProcess(node, ["compare", redis.url]);
+    await mirror("continue", "SIGINT");
+    expect(await node.client.command<object>(["XINFO", "STREAM", "s"])).toMatchObject(info);
+    expectEnd(compared, 1, /"s".* its idempotent producers/);
+    expectEnd(await inProcess(node, ["compare", redis.url]), 0);
+  });
+
+  test("do not keep an export from a server with other defaults", async () => {
+    await using node = await startNode();
+    await using redis = await start("--stream-idmp-duration", "777");
+    await node.client.command(ENTRY);
+    expectEnd(await inProcess(node, ["export", redis.url, "--follow"]), 0);
+  });
+
+  test("are compared if Redis refuses DUMP, but only by their settings", async () => {
+    await using node = await startNode();
+    await using redis = await start("--rename-command", "DUMP", "");
+    await run(redis.client, [["XADD", "s", "IDMP", "p", "1", "*", "f", "v"]]);
+    expectEnd(await inProcess(node, ["import", await redis.save()]), 0);
+    expectEnd(await inProcess(node, ["compare", redis.url]), 0);
+    await run(redis.client, [["XCFGSET", "s", "IDMP-MAXSIZE", "7"]]);
+    expectEnd(await inProcess(node, ["compare", redis.url]), 1, /idempotent producers/);
   });
 
   test.each([

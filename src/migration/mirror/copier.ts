@@ -154,7 +154,9 @@ export class Copier {
       else if (isRead) this.#fail(pending, errors[at]);
       else this.#finish(pending, errors[at]);
     }
-    for (const [{ pending }, problem] of await this.#finishEqual(written, read)) this.#fail(pending, problem);
+    // Redis applies its own `stream-idmp-*` settings to a stream that has never had idempotent producers.
+    for (const [{ pending }, problem] of await this.#finishEqual(written, read, true))
+      this.#fail(pending, problem);
   }
 
   /** Another attempt may succeed, for example if the key has expired while it was read. */
@@ -164,14 +166,18 @@ export class Copier {
   }
 
   /** Compares the keys with the target. Returns those that differ, each with a description. */
-  async #finishEqual(copies: readonly Copy[], read: Read): Promise<[Copy, string][]> {
+  async #finishEqual(
+    copies: readonly Copy[],
+    read: Read,
+    ignoresProducers = false,
+  ): Promise<[Copy, string][]> {
     if (copies.length === 0) return [];
     const { source, target } = this.#sides;
     const stored = await read(
       target,
       copies.map(({ key }) => key),
     );
-    const comparison = comparisonOf(this.#job, source, target);
+    const comparison = { ...comparisonOf(this.#job, source, target), ignoresProducers };
     const differing: [Copy, string][] = [];
     for (const [at, copy] of copies.entries()) {
       const other = stored[at];

@@ -55,6 +55,7 @@ const PRODUCER_FIELDS = [
   ["idmp-duration", DEFAULT_SETTINGS.durationSeconds],
   ["idmp-maxsize", DEFAULT_SETTINGS.recordsMax],
   ["iids-tracked", 0],
+  ["iids-added", 0],
 ] as const;
 const SECTIONS = ["commandstats", "stats", "replication", "persistence", "clients"];
 /** An operator may change the setting of notifications at any time. */
