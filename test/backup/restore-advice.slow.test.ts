@@ -279,3 +279,37 @@ test("a cluster below level 10 gets no type that the previous release lacks", as
   await takeBackup(source.client, later);
   expect(await restore(later, target.client, testJob())).toMatchObject({ keys: 1 });
 });
+
+test.each([
+  ["XCFGSET s IDMP-MAXSIZE 5", "snapshot"],
+  ["XADD s IDMP p 1 * f v", "archive"],
+  ["XREADGROUP GROUP g c CLAIM 5 STREAMS s >", "snapshot"],
+  ["XREADGROUP GROUP g c CLAIM 5 STREAMS s >", "archive"],
+])("a cluster below level 10 gets no stream after %s from the %s", async (line, place) => {
+  using store = new TestStore();
+  await using source = await startCluster();
+  await using target = await startCluster();
+  const { client } = source;
+  const { handler } = target.nodes[0]!;
+  handler.topology = { ...(await handler.ownTopology()), featureLevel: LOWEST_LEVEL.level };
+  // The log holds only the edits of a stream of this size.
+  await client.command(["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
+  for (let n = 0; n < 200; n++) await client.command(["XADD", "s", "*", "f", "v".repeat(50)]);
+  await client.command("XREADGROUP GROUP g c STREAMS s >".split(" "));
+  using plain = new TestStore();
+  await takeBackup(client, plain);
+  const write = async (): Promise<void> => {
+    await client.command(line.split(" "));
+    await client.command(["XADD", "s", "*", "f", "v"]);
+  };
+  if (place === "snapshot") await write().then(() => takeBackup(client, store));
+  else {
+    const following = await startFollowing(client, store);
+    await untilCurrent(store);
+    await write();
+    await untilCurrent(store);
+    await following.stop();
+  }
+  await expect(restore(store, target.client, testJob())).rejects.toThrow("0.10.0 on all nodes");
+  expect(await restore(plain, target.client, testJob())).toMatchObject({ keys: 1 });
+});

@@ -6,6 +6,7 @@ import type { Keyspace } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { usageOf } from "../../data/collection-header.ts";
 import { fieldExpiryOf } from "../../data/field-expiry.ts";
+import { Stream } from "../../data/stream/stream.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
@@ -163,7 +164,7 @@ class History {
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
     this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
-    this.hasTypesOfLevel10 ||= value[0]! > LAST_TYPE_OF_LEVEL_9;
+    this.hasTypesOfLevel10 ||= value[0]! > LAST_TYPE_OF_LEVEL_9 || Stream.needsLevel10(value);
   }
 
   keyspaces(): Keyspace[] {

@@ -128,7 +128,7 @@ async function prepare(
   if (report.hasTypesOfLevel10 && ((await client.topology()).featureLevel ?? 0) < LEVEL_10.level)
     throw new JobError(
       "BAD_REQUEST",
-      `the backup has data types that need Flotilla ${LEVEL_10.since} on all nodes; start every member of the cluster with that version`,
+      `the backup has data types or features of streams that need Flotilla ${LEVEL_10.since} on all nodes; start every member of the cluster with that version`,
     );
   const saved = catalogUntil({ backup, report }, untilMs);
   if (!options.skipsUsers) await expectProtection(client, saved);

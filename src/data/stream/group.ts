@@ -178,6 +178,7 @@ export class ConsumerGroup {
   indexByTime(countMax: number): number {
     this.byTime ??= new TimeIndex(this.#section(BY_TIME), MIN_ID);
     const { pending, byTime, stream } = this;
+    stream.needsLevel10 = true;
     const { from, to } = pending.between(byTime.nextId, MAX_ID);
     const count = Math.min(to - from, countMax);
     // The index follows `pending` in the tree, so these ranks stay valid.

@@ -70,6 +70,7 @@ export class Producers {
   /** Needs feature level 10. */
   save(): void {
     this.#transaction.expectLevel10?.("a stream with idempotent producers");
+    this.#stream.needsLevel10 = true;
     const { durationSeconds, recordsMax, added, duplicates } = this.settings;
     const stored = new Uint8Array(5 * U56);
     for (const [index, value] of [durationSeconds, recordsMax, added, duplicates, this.#sweepAt].entries())

@@ -6,12 +6,13 @@
  *     02 ...   the records of idempotent producers (`producers.ts`)
  *     FF id    the fields of an entry (`entry.ts`)
  *
- *     state = last id, greatest deleted id, u56 entries added, u48 length, u48 next number
+ *     state = last id, greatest deleted id, u56 entries added, u48 length, u48 next number,
+ *             and a zero byte if the stream `needsLevel10`
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { Collection } from "../collection.ts";
-import { decodeHeader, typeOf } from "../collection-header.ts";
+import { decodeHeader, STATE_OFFSET, typeOf } from "../collection-header.ts";
 import type { EventName } from "../events.ts";
 import type { KeyEntry, Transaction } from "../transaction.ts";
 import type { Item } from "../tree/fields.ts";
@@ -52,6 +53,8 @@ export class Stream {
   /** The greatest id that XDEL has removed. */
   maxDeletedId: StreamId;
   entriesAdded: number;
+  /** Whether the stream has ever had idempotent producers, or an index by time. */
+  needsLevel10: boolean;
   readonly collection: Collection;
   #length: number;
   #nextNumber: number;
@@ -65,6 +68,7 @@ export class Stream {
     this.entriesAdded = readUint(state, ADDED_AT, 7);
     this.#length = readUint(state, LENGTH_AT, 6);
     this.#nextNumber = readUint(state, NUMBER_AT, 6);
+    this.needsLevel10 = state.length > STATE_BYTES;
   }
 
   static open(transaction: Transaction, key: Uint8Array): Stream | undefined {
@@ -75,6 +79,11 @@ export class Stream {
   /** The `lastId` of a stored stream, or `undefined` if the key has another type. */
   static lastIdOf(entry: KeyEntry): StreamId | undefined {
     return typeOf(entry) === "stream" ? decodeHeader(entry.value).state.slice(0, ID_BYTES) : undefined;
+  }
+
+  /** `needsLevel10`, from the value of a collection of any type. */
+  static needsLevel10(value: Uint8Array): boolean {
+    return typeOf({ value, isCollection: true }) === "stream" && value[STATE_OFFSET - 1]! > STATE_BYTES;
   }
 
   static create(transaction: Transaction, key: Uint8Array, deadline = 0): Stream {
@@ -188,13 +197,15 @@ export class Stream {
   }
 
   save(event: EventName): void {
-    const state = new Uint8Array(STATE_BYTES);
+    const state = new Uint8Array(STATE_BYTES + Number(this.needsLevel10));
+    // A new mark is logged with the key's whole value, because the check of a backup ignores edits.
+    const isNewlyMarked = this.needsLevel10 && this.collection.state.length < state.length;
     state.set(this.lastId);
     state.set(this.maxDeletedId, ID_BYTES);
     writeUint(state, ADDED_AT, 7, this.entriesAdded);
     writeUint(state, LENGTH_AT, 6, this.#length);
     writeUint(state, NUMBER_AT, 6, this.#nextNumber);
     this.collection.state = state;
-    this.collection.save(event);
+    this.collection.save(event, isNewlyMarked ? -1 : undefined);
   }
 }
