@@ -1,7 +1,7 @@
 /** Vector sets on their way from Redis 8.8 and back. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { MANAGED_OPTIONS, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { expectEnd, flotilla } from "../support/in-process-cli.ts";
 import { startNode, type TestNode } from "../support/module-keys.ts";
 import { embeddings } from "../support/search/embeddings.ts";
@@ -110,6 +110,36 @@ describe.skipIf(program === undefined)("with Redis 8.8", () => {
       await expectSame(node, redis);
     },
   );
+
+  test.each([
+    ["import", SOURCE_OPTIONS, []],
+    ["import --follow", SOURCE_OPTIONS, ["--follow"]],
+    ["a mirror", MANAGED_OPTIONS, ["--follow"]],
+  ])("%s and compare name a set whose attributes Redis leaves out of DUMP", async (_, options, flags) => {
+    await using node = await startNode();
+    await using redis = await startPeer(program!, ...options);
+    await run(redis.client, [adding("small", "0"), adding("bits", "0")]);
+    await run(redis.client, [[...adding("small", "1"), "CAS", "SETATTR", "not JSON"]]);
+    const importing = ["import", redis.url, ...flags];
+    for (const args of [importing, ["compare", redis.url]]) {
+      const ended = await flotilla(node, args);
+      expectEnd(ended, 1, /"small".*CAS/);
+      expect(ended.text).not.toContain("bits");
+    }
+    await run(redis.client, [[...adding("small", "temporary"), "SETATTR", "{}"]]);
+    expectEnd(await flotilla(node, flags.length > 0 ? importing : [...importing, "--replace"]), 0);
+    expect(await node.client.command<string>(["VGETATTR", "small", "1"])).toBe("not JSON");
+  });
+
+  test("the cut-over keeps the attributes that only the stream has told", async () => {
+    await using node = await startNode();
+    await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
+    const write = () =>
+      run(redis.client, [adding("small", "0"), [...adding("small", "1"), "CAS", "SETATTR", "{}"]]);
+    const ended = await flotilla(node, ["import", redis.url, "--follow", "--accept", "unchecked"], write);
+    expect(await node.client.command<string>(["VGETATTR", "small", "1"])).toBe("{}");
+    expectEnd(ended, 0, /"small".*CAS/);
+  });
 
   test("export --follow builds sets that Redis can search, and names one with REDUCE", async () => {
     await using node = await startNode();

@@ -9,6 +9,7 @@ import { upper, type Words } from "../import/follow/units.ts";
 import { errorOfKey, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Databases, noteDenial } from "../import/redis/databases.ts";
 import { keyspaceOf } from "../import/redis/found-items.ts";
+import { problemOfAttributes } from "../import/redis/hidden-attributes.ts";
 import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
 import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
 import { withRules } from "../import/redis/series-rules.ts";
@@ -172,9 +173,13 @@ export class RedisStore implements Store {
     return { ...value, deadlineMs: deadlineOf(time, baseMs), bytes: 0 };
   }
 
-  complete(database: number, key: Uint8Array, found: StoredKey): StoredKey | Promise<StoredKey> {
-    if (!this.readsRules || !found.isSeries || !("open" in found)) return found;
+  complete(database: number, key: Uint8Array, found: StoredKey): Found | Promise<Found> {
+    if (!("open" in found) || !(found.mayHideAttributes || (this.readsRules && found.isSeries))) return found;
     const { link, call } = this.#callerOf(this.channels[this.source.primaryOf(key)]!, database);
+    if (found.mayHideAttributes)
+      return problemOfAttributes({ link, call }, key).then((problem) =>
+        problem ? new Refusal(problem) : found,
+      );
     return call("TS.INFO", key).then((info) => {
       const subject = { keyspace: keyspaceOf(database), key };
       const open = withRules(this.#job, subject, [link, info], found.open as () => RdbChunks);

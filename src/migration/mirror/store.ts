@@ -6,6 +6,7 @@ import { openValue } from "../../redis/rdb/found-value.ts";
 import { DEADLINE_MS_MAX } from "../difference.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import { findInPayload, isSeries, NO_KEY } from "../import/redis/database-scan.ts";
+import { mayHideAttributes } from "../import/redis/hidden-attributes.ts";
 import type { TypedValue } from "../import/redis/typed-reads.ts";
 import { Refusal } from "../items.ts";
 
@@ -28,8 +29,8 @@ export interface Store {
   ask(database: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]>;
   /** Reads a key of any size. The result is valid until the next call. */
   readLarge(database: number, key: Uint8Array): Promise<Found>;
-  /** Adds to keys of `readSmall` what their payloads lack. */
-  complete?(database: number, key: Uint8Array, found: StoredKey): StoredKey | Promise<StoredKey>;
+  /** Adds to keys of `readSmall` what their payloads lack, or else refuses them. */
+  complete?(database: number, key: Uint8Array, found: StoredKey): Found | Promise<Found>;
   /** The code of the function libraries, by `nameOfBytes` of their names. */
   libraries(): Promise<ReadonlyMap<string, Uint8Array>>;
   /** Keeps a server from closing idle connections. */
@@ -49,6 +50,7 @@ export type StoredKey = {
   /** The length of the payload, or an estimate. */
   readonly bytes: number;
   readonly isSeries?: boolean;
+  readonly mayHideAttributes?: boolean;
   /** The result of DUMP, if it is in memory. */
   readonly payload?: Uint8Array | undefined;
 } & TypedValue;
@@ -127,6 +129,7 @@ export function storedKeyOf(
     deadlineMs: deadlineOf(time, baseMs),
     bytes: source.remaining,
     isSeries: isSeries(found),
+    mayHideAttributes: mayHideAttributes(found),
     payload,
     open: () => openValue(found),
   };

@@ -89,7 +89,7 @@ export function largestElement(value: RdbValue): number {
   return largest;
 }
 
-function inputOf({ body }: FoundValue): RdbInput {
+export function inputOf({ body }: FoundValue): RdbInput {
   return new RdbInput(body.range(body.offset, body.offset + body.remaining), Number.POSITIVE_INFINITY);
 }
 

@@ -144,6 +144,12 @@ function* readChunks(input: RdbInput): Generator<ValueChunk, void> {
   input.tagged(MODULE_TAG.end);
 }
 
+/** Whether Redis has written the value without attributes. `input` follows the module id. */
+export function lacksAttributes(input: RdbInput, encoding: number): boolean {
+  const flags = encoding === 0 && Array.from({ length: 4 }, () => readUnsigned(input))[3]!;
+  return flags !== false && !(flags & HAS_ATTRIBUTES);
+}
+
 function readGraph(input: RdbInput): Iterable<ValueChunk> {
   const [dimensions, size] = [readUnsigned(input), readUnsigned(input)];
   const [configuration, flags] = [readUnsigned(input), readUnsigned(input)];

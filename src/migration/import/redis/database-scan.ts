@@ -1,5 +1,6 @@
 /** Reads the keys of one database of a Redis server with SCAN and DUMP. */
 import { KEY_TYPE_ROWS } from "../../../../protocol/key-types.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { ArraySource, type ByteSource } from "../../../redis/rdb/byte-source.ts";
 import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
@@ -19,6 +20,7 @@ import { type Item, type KeyItem, Refusal, type RefusedItem, type Value } from "
 import type { Job } from "../../job.ts";
 import type { ItemPage } from "../source.ts";
 import { valueOfFound } from "./found-items.ts";
+import { mayHideAttributes, problemOfAttributes } from "./hidden-attributes.ts";
 import {
   ErrorReply,
   type RedisCommand,
@@ -89,6 +91,7 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
     let itemPage: Item[] = refused;
     const undumped: Undumped[] = [];
     const series: Series[] = [];
+    const doubtedSets: Uint8Array[] = [];
     let itemBytes = 0;
     let pageBytes = 1;
     for (const [at, key] of keys.entries()) {
@@ -119,6 +122,7 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
         const bytes = payload instanceof Uint8Array ? payload : undefined;
         const added = checksum?.add(place, { open: () => openValue(found) }, bytes);
         if (added !== undefined) await added;
+        if (mayHideAttributes(found)) doubtedSets.push(key);
         if (isSeries(found)) series.push([place, bytes && found]);
         else itemPage.push(itemOf(place, () => valueOfFound(found)));
       }
@@ -132,6 +136,15 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
     if (cursor !== "0") scanned = (await reads.receive(1))[0]!;
     // The link is idle now, so the importer may read further pages of these keys.
     yield* readSeries(scan, series);
+    const problems = await Promise.all(doubtedSets.map((key) => problemOfAttributes(reads, key)));
+    for (const [at, key] of doubtedSets.entries())
+      if (problems[at] !== undefined)
+        job.omissions.hold(
+          `attributes ${keyspace} ${nameOfBytes(key)}`,
+          "altered",
+          { keyspace, key },
+          problems[at],
+        );
     while (undumped.length > 0) {
       const items = undumped.splice(0, UNDUMPED_KEYS_MAX).map((one) => readUndumped(scan, one));
       yield (await Promise.all(items)).flat();
