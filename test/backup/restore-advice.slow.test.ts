@@ -281,8 +281,8 @@ test("a cluster below level 10 gets no type that the previous release lacks", as
 });
 
 test.each([
-  ["XCFGSET s IDMP-MAXSIZE 5", "snapshot"],
-  ["XADD s IDMP p 1 * f v", "archive"],
+  ["XCFGSET s IDMP-MAXSIZE 5", "archive"],
+  ["XADD s IDMP p 1 * f v", "snapshot"],
   ["XREADGROUP GROUP g c CLAIM 5 STREAMS s >", "snapshot"],
   ["XREADGROUP GROUP g c CLAIM 5 STREAMS s >", "archive"],
 ])("a cluster below level 10 gets no stream after %s from the %s", async (line, place) => {
