@@ -11,6 +11,8 @@ import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { dueTimeOf } from "./due-time.ts";
 import type { WriteFilter } from "./excluded-writes.ts";
+import { correctKeys, countAdditions } from "./inexact-keys.ts";
+import { INEXACT_TYPES } from "./inexact-types.ts";
 import type { Position } from "./marks.ts";
 import type { RedisReplica } from "./replica.ts";
 import { SLOTS_EVERY_MS, SLOTS_MOVED, type Source } from "./source.ts";
@@ -18,7 +20,6 @@ import { PIECE_MS } from "./spool.ts";
 import type { Target } from "./target.ts";
 import { UnitReader } from "./unit-reader.ts";
 import { ROUND_WEIGHT, type Unit, weightOfUnit } from "./units.ts";
-import { correctVectorSets, countAdditions } from "./vector-sets.ts";
 
 export interface FollowerParts {
   readonly job: Job;
@@ -44,7 +45,7 @@ export class Follower {
   #roundReceivedMs: number | undefined;
   /** From `isSourceQuiet` on, the latest result of `dueTimeOf`. */
   #dueMs: number | undefined;
-  /** The result of `countAdditions` before the vector sets were corrected. */
+  /** The result of `countAdditions` before `correctKeys` has run. */
   #correctedAdditions: string | undefined;
   #savedMs = 0;
   #haveSlotsMoved = false;
@@ -88,18 +89,18 @@ export class Follower {
 
   /**
    * Follows for a moment, catches up, and tells whether expiry explains all writes of that time. If so, the
-   * target also has the changes of vector sets that the stream lacks.
+   * target also has the exact keys of `INEXACT_TYPES`.
    */
   async isSourceQuiet(): Promise<boolean> {
     const { job, source, target, applier } = this.#parts;
-    if (!target.doubts.has("vectorSets") || job.exclusions?.hasType("vectorset"))
-      return this.#isStreamQuiet();
+    const types = INEXACT_TYPES.filter((type) => target.doubts.has(type) && !job.exclusions?.hasType(type));
+    if (types.length === 0) return this.#isStreamQuiet();
     using redis = await RedisStore.open(job, source);
     const additions = await countAdditions(redis);
     if (!(await this.#isStreamQuiet())) return false;
     if (this.#correctedAdditions === undefined) {
       const cluster = new ClusterStore(job, (await target.database(0)).client);
-      await correctVectorSets(job, redis, cluster, (units) => applier.apply(units));
+      for (const type of types) await correctKeys(job, type, redis, cluster, (units) => applier.apply(units));
       this.#correctedAdditions = additions;
     }
     return (await countAdditions(redis)) === this.#correctedAdditions;

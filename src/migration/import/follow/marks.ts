@@ -3,6 +3,7 @@
 import type { OmissionKind } from "../../items.ts";
 import { JobError } from "../../job.ts";
 import type { AppliedRange } from "./applied-ranges.ts";
+import type { InexactType } from "./inexact-types.ts";
 import type { StreamPosition } from "./unit-reader.ts";
 
 export interface Position extends StreamPosition {
@@ -16,9 +17,9 @@ export interface Position extends StreamPosition {
  * - `hiddenChanges`: the source has run a command whose changes it may not propagate.
  * - `groups`: the copy has streams, whose consumer groups the source does not propagate exactly.
  * - `deadlines`: the stream has not told all deadlines exactly.
- * - `vectorSets`: the copy has vector sets, whose updates the source does not propagate.
+ * - an `InexactType`: the keys of that type may differ from those of the source.
  */
-export type Doubt = "foreignWrites" | "hiddenChanges" | "groups" | "deadlines" | "vectorSets";
+export type Doubt = "foreignWrites" | "hiddenChanges" | "groups" | "deadlines" | InexactType;
 
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */

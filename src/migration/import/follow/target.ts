@@ -22,6 +22,7 @@ import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import { type AppliedRange, withRanges } from "./applied-ranges.ts";
 import { type SortedKeys, sortedKeys } from "./excluded-keys.ts";
+import { inexactTypeOf } from "./inexact-types.ts";
 import type { Placement } from "./lanes.ts";
 import {
   beyond,
@@ -34,7 +35,6 @@ import {
   type Mark,
 } from "./marks.ts";
 import { type Words, wordsOf } from "./units.ts";
-import { mayCreateVectorSet } from "./vector-set-writes.ts";
 
 export interface Database extends Placement {
   readonly client: Client;
@@ -272,7 +272,7 @@ export class Target {
   async apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
     const at = block.commands.findIndex((args) => !fitsRespLimits(args, this.#runner.limits));
     if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
-    if (block.commands.some(mayCreateVectorSet)) this.doubts.add("vectorSets");
+    for (const type of block.commands.map(inexactTypeOf)) if (type !== undefined) this.doubts.add(type);
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.lastWrite.then(async () => {
       this.#job.signal.throwIfAborted();

@@ -1,6 +1,6 @@
 /**
- * Redis 8.8 does not propagate a VADD that changes an existing element. So the cut-over compares the vector
- * sets, and copies those again that differ. Only the source's count of VADD commands tells that it is quiet.
+ * The cut-over compares the keys of `INEXACT_TYPES`, and copies those again that differ. The stream lacks
+ * some VADD commands, so only the source's count of them tells that it is quiet.
  */
 import { KEY_TYPE_ROWS } from "../../../../protocol/key-types.ts";
 import { Refusal } from "../../items.ts";
@@ -11,10 +11,10 @@ import type { RedisStore } from "../../mirror/redis-store.ts";
 import { hasIncludedName } from "../../mirror/selection.ts";
 import type { Store } from "../../mirror/store.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
+import type { InexactType } from "./inexact-types.ts";
 import { type Unit, unitOfValue, wordsOf } from "./units.ts";
 import { commandsOfValue } from "./value-commands.ts";
 
-const TYPE = KEY_TYPE_ROWS.vectorset.redisName;
 const UNITS_PER_ROUND = 64;
 
 /** Changes when a primary runs VADD. */
@@ -23,9 +23,10 @@ export async function countAdditions({ channels }: RedisStore): Promise<string> 
   return texts.map((text) => callCountsOf(text).get("vadd")).join();
 }
 
-/** The copy must have caught up. An interrupted call leaves a part of a set, which the next call replaces. */
-export async function correctVectorSets(
+/** The copy must have caught up. An interrupted call leaves a part of a key, which the next call replaces. */
+export async function correctKeys(
   job: Job,
+  type: InexactType,
   redis: RedisStore,
   cluster: Store,
   apply: (units: readonly Unit[]) => Promise<void>,
@@ -38,7 +39,7 @@ export async function correctVectorSets(
     ]);
     if (found === undefined || (await compareFound(found, copy, comparison)) === undefined) return;
     if (found instanceof Refusal || !("open" in found)) {
-      const reason = `the vector set may lack updates: ${found instanceof Refusal ? found.message : "DUMP has failed"}`;
+      const reason = `the copy may differ: ${found instanceof Refusal ? found.message : "DUMP has failed"}`;
       return job.omissions.add("unchecked", { keyspace: keyspaceOf(database), key }, reason);
     }
     const units = [unitOfValue(database, wordsOf("DEL", key))];
@@ -47,6 +48,6 @@ export async function correctVectorSets(
     await apply(units);
   };
   for (const database of await redis.databases())
-    for await (const keys of redis.scan(database, TYPE))
+    for await (const keys of redis.scan(database, KEY_TYPE_ROWS[type].redisName))
       for (const key of keys) if (hasIncludedName(job, key)) await correct(database, key);
 }
