@@ -1,6 +1,8 @@
 /** Sketches in `import --follow`. Another node plays the part of Redis' module. */
 import { expect, test } from "bun:test";
 import type { CommandArgument } from "../../src/client/client.ts";
+import { formsOf } from "../../src/migration/import/follow/command-forms.ts";
+import { wordsOf } from "../../src/migration/import/follow/units.ts";
 import { expectEnd, flotilla } from "../support/in-process-cli.ts";
 import { startNode, stateOf, type TestNode } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
@@ -34,4 +36,30 @@ test.each<[string, string, CommandArgument[][], CommandArgument[][]]>([
   stored.payload = await source.client.commandBytes<Uint8Array>(["DUMP", "k"]);
   expectEnd(await follow(), 0);
   expect(await stateOf(copy.client)).toEqual(await stateOf(source.client));
+});
+
+/** Without decay, a Top-K list needs no random numbers. */
+const EXACT_LIST = "TOPK.RESERVE k 5 8 2 1";
+
+test.each<[string, string | undefined, readonly (string | number)[]]>([
+  ["BF.MADD k", undefined, ITEMS],
+  ["BF.INSERT k CAPACITY 700 ITEMS", undefined, ITEMS],
+  ["CF.INSERT k CAPACITY 700 ITEMS", undefined, ITEMS],
+  ["CF.INSERTNX ITEMS items", undefined, ITEMS],
+  ["CMS.INCRBY k", "CMS.INITBYDIM k 100 3", COUNTED],
+  ["TOPK.ADD k", EXACT_LIST, ITEMS],
+  ["TOPK.INCRBY k", EXACT_LIST, COUNTED],
+  ["TDIGEST.ADD k", "TDIGEST.CREATE k", [...ITEMS.keys()]],
+])("a long %s is divided into commands with the same effect", async (start, creation, items) => {
+  await using whole = await startNode();
+  await using divided = await startNode();
+  const head = start.split(" ");
+  const command = wordsOf(...head, ...items);
+  const pieces = formsOf(head[0]!, command, 0);
+  const wordsPerItem = items.length / ITEMS.length;
+  expect(pieces.map(({ length }) => (length - head.length) / wordsPerItem)).toEqual([500, 500, 234]);
+  const setup = creation === undefined ? [] : [creation.split(" ")];
+  await run(whole, [...setup, [...command]]);
+  await run(divided, [...setup, ...pieces.map((piece) => [...piece])]);
+  expect(await stateOf(divided.client)).toEqual(await stateOf(whole.client));
 });
