@@ -79,7 +79,8 @@ export function partialWriteText(response: ClientResponse): string {
 
 /** `name`: the command, a subcommand with its container (`client|id`). */
 export function wrongArity(name: string): string {
-  return `ERR wrong number of arguments for '${name}' command`;
+  // Redis registers the commands of vector sets in upper case, and no others begin with this letter.
+  return `ERR wrong number of arguments for '${name.startsWith("v") ? name.toUpperCase() : name}' command`;
 }
 
 /** For a subcommand whose arguments are not as many as it takes, where the arity allows any number. */

@@ -5,6 +5,7 @@ import { testSeed } from "../../../test/support/seed.ts";
 import { peerNamed, startPeer } from "../../../test/support/server/redis-peers.ts";
 import { RespClient, type Word } from "../../../test/support/server/resp-client.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { VECTOR_SET_COMMANDS } from "./vector-sets.ts";
 
 const program = peerNamed("Redis 8.8");
 const random = seededRandom(testSeed(import.meta.file));
@@ -152,3 +153,14 @@ test.skipIf(program === undefined).each(["2", "3"])(
     }
   },
 );
+
+test.skipIf(program === undefined)("a wrong number of arguments gets the error of Redis", async () => {
+  await using redis = await startPeer(program!);
+  await using node = await startNode();
+  using client = await RespClient.connect(Number(node.address.split(":")[1]));
+  const commands = [
+    ...VECTOR_SET_COMMANDS.map(({ name }) => name),
+    ...["vadd k VALUES 1 1", "vlinks k a b c", "vrandmember k 1 2", "vrange k - + 1 2"],
+  ].map((line) => line.split(" "));
+  expect(await client.pipeline(commands)).toEqual(await redis.client.pipeline(commands));
+});
