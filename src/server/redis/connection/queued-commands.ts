@@ -51,7 +51,7 @@ export class QueuedCommands {
         ? this.#hasDrop || this.#hasSearch
         : this.#hasDrop && command.row.flags.includes("readonly"))
     )
-      return "ERR search commands run after the rest of their transaction, so they must follow its writes; a drop must come last";
+      return "ERR search commands and queries by labels run after the rest of their transaction, so they must follow its writes; FT.DROPINDEX must come last";
     this.#hasSearch ||= isSearch(command.row) && !command.isWrite;
     this.#hasDrop ||= isLocal && command.name.startsWith("ft.drop");
     const bytes = this.bytes + sizeOfStep(received);
