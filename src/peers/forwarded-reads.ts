@@ -92,7 +92,8 @@ export class ForwardedReads {
    * which cannot be read again, and for which the peer has reserved memory.
    */
   #discard(request: ClientRequest, execute: Execute, response: ClientResponse): boolean {
-    if (request.kind !== "query" || response.kind !== "value") return true;
+    // The coordinator never replies in parts, and the value of a bundle has a format of its own.
+    if (request.kind !== "query" || request.isCoordinated === true || response.kind !== "value") return true;
     const { part } = decodeResult(response.value!);
     if (part?.isFirst) this.#clock.endOfTurn(() => execute(releaseOf(request, part.cursor), IGNORED));
     return part?.isFirst ?? true;
